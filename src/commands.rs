@@ -140,7 +140,7 @@ enum Command {
     Explain(explain::Arguments),
     /// Add, run, clone, move and export virtual servers
     #[command(subcommand)]
-    Server(compute::vps::Command),
+    Server(compute::server::Command),
     /// Prepare a host for virtual servers, and list, grow, adopt and remove pools
     #[command(subcommand)]
     Storage(compute::storage::Command),
@@ -342,7 +342,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Alerts(arguments) => alerts::run(&arguments),
         Command::Partners(command) => partners::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
-        Command::Server(command) => compute::vps::run(&command),
+        Command::Server(command) => compute::server::run(&command),
         Command::Storage(command) => compute::storage::run(&command),
         Command::Capacity(command) => compute::quotas::capacity(&command),
         Command::Network(command) => compute::network::run(&command),

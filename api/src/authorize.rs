@@ -161,10 +161,10 @@ pub(crate) fn check_freshness(
     path: &str,
     caller: &Principal,
 ) -> Result<(), ApiError> {
-    use Privilege::{AuditExport, AuditRead, LogRead, TokenAdmin, UserRead, VpsRead};
+    use Privilege::{AuditExport, AuditRead, LogRead, TokenAdmin, UserRead, ServerRead};
     let is_personal = matches!(
         permission,
-        Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | VpsRead)
+        Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | ServerRead)
     ) || (matches!(permission, Permission::HasInOwn(_))
         && !caller.rights.reaches(projections::decide::SYSTEM))
         || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));

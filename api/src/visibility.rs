@@ -5,9 +5,9 @@ use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
 use log_format::event::{
     Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, Kind, MailEvent, PoolChange,
-    Privilege, Selection, Subject, SubjectKind, Topic, VpsOption,
+    Privilege, Selection, Subject, SubjectKind, Topic, ServerOption,
 };
-use log_format::ids::{JobId, LogIndex, VpsId};
+use log_format::ids::{JobId, LogIndex, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::{Job, Message, Rights, SYSTEM, is_account_mail};
 use projections::read::{EntryFilter, ReadModels};
@@ -15,15 +15,15 @@ use projections::subjects::named_customers;
 
 /// The kinds of events that a customer sees of his own. A new kind is hidden until it is here.
 const FOR_CUSTOMERS: [Kind; 28] = [
-    Kind::VpsAdded,
-    Kind::VpsChanged,
-    Kind::VpsPowerSet,
-    Kind::VpsObserved,
-    Kind::VpsMoved,
-    Kind::VpsRemoved,
-    Kind::VpsKept,
-    Kind::VpsUndeleted,
-    Kind::VpsPurged,
+    Kind::ServerAdded,
+    Kind::ServerChanged,
+    Kind::ServerPowerSet,
+    Kind::ServerObserved,
+    Kind::ServerMoved,
+    Kind::ServerRemoved,
+    Kind::ServerKept,
+    Kind::ServerUndeleted,
+    Kind::ServerPurged,
     Kind::JobStarted,
     Kind::JobEnded,
     Kind::OutageEnded,
@@ -114,9 +114,9 @@ impl Viewer<'_> {
         if self.rights.reaches_all() {
             true
         } else if subject.kind == EntrySubjectKind::Server {
-            let present = VpsId::parse(&subject.id).and_then(|id| self.views.compute.vps(id));
+            let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
             let named = || named_customers(event).next().is_some() && named_customers(event).all(is_own);
-            present.map_or_else(named, |vps| is_own(&vps.profile.partition))
+            present.map_or_else(named, |server| is_own(&server.profile.partition))
         } else {
             subject.kind != EntrySubjectKind::Customer || is_own(&subject.id)
         }
@@ -135,20 +135,20 @@ impl Viewer<'_> {
             });
         }
         if let Event::Compute(event) = event {
-            let specs = if let ComputeEvent::VpsAdded(added) = &mut **event {
+            let specs = if let ComputeEvent::ServerAdded(added) = &mut **event {
                 vec![&mut added.profile]
-            } else if let ComputeEvent::VpsChanged(changed) = &mut **event {
+            } else if let ComputeEvent::ServerChanged(changed) = &mut **event {
                 vec![&mut changed.before, &mut changed.after]
             } else {
                 Vec::new()
             };
             let names_others =
-                |option: &VpsOption| matches!(option, VpsOption::ApartFrom(_) | VpsOption::TogetherWith(_));
+                |option: &ServerOption| matches!(option, ServerOption::ApartFrom(_) | ServerOption::TogetherWith(_));
             specs.into_iter().for_each(|spec| spec.options.retain(|option| !names_others(option)));
         }
         let mut named = named_customers(event).peekable();
         FOR_CUSTOMERS.contains(&event.kind())
-            && self.rights.has(Privilege::VpsRead)
+            && self.rights.has(Privilege::ServerRead)
             && named.peek().is_some()
             && named.all(is_own)
     }
@@ -234,26 +234,26 @@ impl Viewer<'_> {
         let subject = |subject: &Subject| partition(&subject.partition);
         let job = |id: JobId| compute.job(id).is_some_and(|job| self.sees_job(job));
         let batch = |id| compute.batch(id).is_some_and(|batch| batch.is_shown_to(self.rights));
-        let server = |id: VpsId| compute.vps(id).is_some_and(|vps| partition(&vps.profile.partition));
+        let server = |id: ServerId| compute.server(id).is_some_and(|server| partition(&server.profile.partition));
         let network = |name: &str| compute.network(name).is_some_and(|found| partition(&found.partition));
         let offered = |offer: &ImageOffer| match offer {
             ImageOffer::All => true,
             ImageOffer::Partitions(names) => names.iter().all(partition),
         };
         match event {
-            E::VpsAdded(added) => partition(&added.profile.partition),
-            E::VpsChanged(changed) => {
+            E::ServerAdded(added) => partition(&added.profile.partition),
+            E::ServerChanged(changed) => {
                 partition(&changed.after.partition) && partition(&changed.before.partition)
             }
-            E::VpsPowerSet(event) => subject(&event.subject),
-            E::VpsObserved(event) => subject(&event.subject),
-            E::VpsMoved(event) => subject(&event.subject),
-            E::VpsRemoved(event) => subject(&event.subject),
-            E::VpsKept(event) => subject(&event.subject),
-            E::VpsUndeleted(event) => subject(&event.subject),
-            E::VpsPurged(event) => subject(&event.subject),
+            E::ServerPowerSet(event) => subject(&event.subject),
+            E::ServerObserved(event) => subject(&event.subject),
+            E::ServerMoved(event) => subject(&event.subject),
+            E::ServerRemoved(event) => subject(&event.subject),
+            E::ServerKept(event) => subject(&event.subject),
+            E::ServerUndeleted(event) => subject(&event.subject),
+            E::ServerPurged(event) => subject(&event.subject),
             E::PartitionKept(_) | E::PartitionUndeleted(_) | E::PartitionPurged(_) => false,
-            E::VpsEntered(event) => subject(&event.subject),
+            E::ServerEntered(event) => subject(&event.subject),
             E::CallRecordsSet(set) => set.partition.as_ref().is_none_or(partition),
             E::PartitionDescribed(new) => partition(&new.partition),
             E::AcmeSet(_) => false,
@@ -277,10 +277,10 @@ impl Viewer<'_> {
             E::RecoveryPointLost(event) => subject(&event.subject),
             E::SnapshotRemoved(event) => subject(&event.subject),
             E::RecoveryPointTested(event) => subject(&event.subject),
-            E::VpsAdopted(event) => subject(&event.subject),
+            E::ServerAdopted(event) => subject(&event.subject),
             E::ServerLocationSet(event) => subject(&event.subject),
             E::PowerAtSiteSet(event) => subject(&event.subject),
-            E::VpsImported(event) => subject(&event.subject),
+            E::ServerImported(event) => subject(&event.subject),
             E::RecoveryPointKept(kept) => partition(&kept.point.profile.partition),
             E::JobStarted(started) => {
                 started.subject.iter().all(subject)
@@ -300,9 +300,9 @@ impl Viewer<'_> {
             E::JobDeadlineSet(event) => job(event.job),
             E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
             E::LeftoversNoted(noted) => {
-                noted.job.map_or_else(|| noted.leftovers.iter().all(|left| server(left.vps)), job)
+                noted.job.map_or_else(|| noted.leftovers.iter().all(|left| server(left.server)), job)
             }
-            E::LeftoverRemoved(removed) => server(removed.leftover.vps),
+            E::LeftoverRemoved(removed) => server(removed.leftover.server),
             E::NetworkDefined(defined) => partition(&defined.network.partition),
             E::NetworkRemoved(event) => network(&event.name),
             E::NetworkServicesSet(event) => network(&event.name),
@@ -311,7 +311,7 @@ impl Viewer<'_> {
             E::FenceKeySet(_) | E::PathProbed(_) | E::FenceStageSet(_) | E::ServersAsked(_) => false,
             E::NetworkFenceSet(set) => network(&set.name),
             E::NetworkReachSet(set) => network(&set.name),
-            E::VpsRanAlone(ran) => subject(&ran.subject),
+            E::ServerRanAlone(ran) => subject(&ran.subject),
             E::NetworkRoutingSet(set) => network(&set.name),
             E::ForwardSet(set) => subject(&set.subject),
             E::ReachabilityLost(event) => subject(&event.subject),

@@ -30,8 +30,8 @@ mod storage;
 mod task;
 mod test_call;
 mod usage;
-mod vps;
-mod vps_changes;
+mod server;
+mod server_changes;
 
 use serde::{Deserialize, Deserializer};
 
@@ -65,8 +65,8 @@ pub use self::storage::*;
 pub use self::task::*;
 pub use self::test_call::*;
 pub use self::usage::*;
-pub use self::vps::*;
-pub use self::vps_changes::*;
+pub use self::server::*;
+pub use self::server_changes::*;
 
 pub use log_format::time::format_seconds;
 

@@ -149,7 +149,7 @@ bytes16!(
 );
 bytes16!(
     /// A virtual server's identity: the id of the job that made it. Names change; this stays.
-    VpsId
+    ServerId
 );
 bytes16!(
     /// A job's identity.
@@ -166,8 +166,8 @@ bytes16!(
 
 impl ImageId {
     /// The server id and snapshot name under which a pool keeps the unpacked image.
-    pub const fn snapshot(self) -> (VpsId, RecoveryPointId) {
-        (VpsId::new(self.get()), RecoveryPointId::new(self.get()))
+    pub const fn snapshot(self) -> (ServerId, RecoveryPointId) {
+        (ServerId::new(self.get()), RecoveryPointId::new(self.get()))
     }
 }
 

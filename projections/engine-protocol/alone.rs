@@ -1,7 +1,7 @@
 //! What a host lets its engine service start while the cluster cannot decide.
 
 use log_format::event::Problem;
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::{Fence, RunConfig};
@@ -42,11 +42,11 @@ pub enum AloneRequest {
         /// The entries that are new, or have changed.
         changed: Vec<Startable>,
         /// All servers of the list, if any has left it.
-        all: Option<Vec<VpsId>>,
+        all: Option<Vec<ServerId>>,
         /// The other hosts that answer.
         heard: Vec<HostId>,
         /// The servers that were started from a recovery point, and of which the log knows that.
-        settled: Vec<VpsId>,
+        settled: Vec<ServerId>,
     },
     /// Starts this host's servers, and plugs them in. Answered by [`crate::EngineResponse::Alone`].
     Run {

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{EngineKind, Mac};
-use log_format::ids::{Epoch, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -49,11 +49,12 @@ pub enum ArchiveSession {
     /// pool, with a disk of at most so many bytes. It sends an [`Arrival`] as JSON.
     MoveIn(String, Fence, Option<u64>),
     /// Sends the [`crate::Listing`] of a container's files.
-    List(VpsId),
+    List(ServerId),
     /// Receives a later pass for a stopped container, and sends an [`Arrival`] as JSON.
     Pass {
         /// The server.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// Whether the archive has only changes, after the paths that are to be removed.
         has_changes: bool,
         /// The size of the server's disk, which the files of the pass must fit.
@@ -64,11 +65,11 @@ pub enum ArchiveSession {
 
 impl ArchiveSession {
     /// The virtual server that is read or made.
-    pub const fn vps(&self) -> VpsId {
+    pub const fn server(&self) -> ServerId {
         match self {
             Self::Export(_, manifest) => manifest.id,
-            Self::Import(_, fence) | Self::ImportWithin(_, fence, _) | Self::MoveIn(_, fence, _) => fence.vps,
-            Self::List(vps) | Self::Pass { vps, .. } => *vps,
+            Self::Import(_, fence) | Self::ImportWithin(_, fence, _) | Self::MoveIn(_, fence, _) => fence.server,
+            Self::List(server) | Self::Pass { server, .. } => *server,
         }
     }
 }
@@ -95,7 +96,7 @@ impl ImportResult {
 
 /// The source of an image that is made from a server, written as `server:NAME/ID`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ServerSource(pub VpsId);
+pub struct ServerSource(pub ServerId);
 
 impl ServerSource {
     /// How such a source begins.
@@ -105,7 +106,7 @@ impl ServerSource {
 
     /// Reads a source; `None`: it names no server.
     pub fn parse(source: &str) -> Option<Self> {
-        VpsId::parse(source.strip_prefix(Self::PREFIX)?.rsplit('/').next()?).map(Self)
+        ServerId::parse(source.strip_prefix(Self::PREFIX)?.rsplit('/').next()?).map(Self)
     }
 
     /// The source for a server of this name.
@@ -118,7 +119,8 @@ impl ServerSource {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredServer {
     /// The server's id.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The engine that runs the pool's data.
     pub engine: EngineKind,
     /// The lowest epoch that the service accepts for the server.

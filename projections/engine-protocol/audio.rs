@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// The clock rates for which jitter is kept. The kernel knows no SDP, so it keeps it for each.
@@ -99,7 +99,8 @@ pub struct ResourcePressure {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerAudio {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The time of the reading, in microseconds of a monotonic clock.
     pub now: u64,
     /// Whether streams may be missing: it has too many, or the counting has just begun.

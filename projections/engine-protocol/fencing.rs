@@ -9,7 +9,7 @@ use std::ops::Not;
 use std::time::Duration;
 
 use log_format::event::{GuestPath, Mac};
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
 /// How long a frame from the gateway, or a majority, keeps a server on the network. The classifier
@@ -40,7 +40,8 @@ impl std::fmt::Debug for FenceKey {
 #[serde(deny_unknown_fields)]
 pub struct FencedServer {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Only a claim with a higher epoch ends the lease.
     pub epoch: Epoch,
     /// The name of the network whose gateway that is.
@@ -73,7 +74,8 @@ pub struct Orders {
 #[serde(deny_unknown_fields)]
 pub struct SipTarget {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Its host.
     pub holder: HostId,
     /// The name of the network whose gateway fences it.
@@ -124,7 +126,8 @@ pub enum WatchMode {
 #[serde(deny_unknown_fields)]
 pub struct WatchedServer {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// That host.
     pub holder: HostId,
     /// The last epoch in which the server is that host's. A claim has the next one.
@@ -144,7 +147,8 @@ pub struct WatchedServer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchStatus {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The epoch of its order.
     pub epoch: Epoch,
     /// Whether it answers; `None`: that is not known yet, or the gateway does not answer either.

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{Mac, ReachRule, OutsideAddress, PortRange};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// The guests of the whole cluster, and what is open to them. The service keeps the last one.
@@ -24,7 +24,7 @@ pub struct Guard {
     /// The networks that have a server.
     pub networks: Vec<GuardedNetwork>,
     /// The addresses of all servers.
-    pub servers: Vec<(IpAddr, VpsId)>,
+    pub servers: Vec<(IpAddr, ServerId)>,
     /// The MAC addresses of their cards, from which guests derive further addresses of IPv6.
     pub macs: Vec<Mac>,
     /// The own address of each server with forwards, and these.

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::PortRange;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// The ports on which SIP is taken to be without any setting. FreePBX has the second range.
@@ -45,7 +45,8 @@ impl Inbound {
 #[serde(deny_unknown_fields)]
 pub struct Admitted {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Its further ports of SIP.
     pub sip_ports: Vec<PortRange>,
     /// The addresses of its phones, if a rule names `phones`.

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::Filtered;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::Inbound;
@@ -31,7 +31,7 @@ pub struct Isolation {
     pub servers: Vec<Reach>,
     /// The servers that may send nothing, since their customer is suspended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unplugged: Vec<VpsId>,
+    pub unplugged: Vec<ServerId>,
     /// What the inbound rules of the servers admit.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub inbound: Inbound,
@@ -42,7 +42,8 @@ pub struct Isolation {
 #[serde(deny_unknown_fields)]
 pub struct Reach {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The private networks that are open to it; `None`: all of them.
     pub networks: Option<Vec<IpNet>>,
     /// Whether it may reach console and API.
@@ -53,7 +54,8 @@ pub struct Reach {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilterReport {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The kinds of packets: sorted, and at most `PacketsFiltered::MAX`.
     pub packets: Vec<Filtered>,
 }

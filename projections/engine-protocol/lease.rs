@@ -1,6 +1,6 @@
 //! The leases that a host grants to its virtual servers.
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::fencing::FencedServer;
@@ -16,11 +16,11 @@ pub struct LeaseGrant {
     /// When the renewed leases end, in milliseconds.
     pub until_millis: u64,
     /// The servers that get a new lease, each with the grace period of its stop in seconds.
-    pub renewed: Vec<(VpsId, u32)>,
+    pub renewed: Vec<(ServerId, u32)>,
     /// The servers that no longer need a lease.
-    pub released: Vec<VpsId>,
+    pub released: Vec<ServerId>,
     /// The servers whose leases end now. One that has no lease gets an ended one.
-    pub revoked: Vec<VpsId>,
+    pub revoked: Vec<ServerId>,
     /// The renewed servers whose leases their gateways renew, too. The end above does not apply to
     /// their ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

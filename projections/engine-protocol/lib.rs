@@ -34,9 +34,9 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, HealthCheckSetting, Stop,
-    StoreKind, TestCall, VpsOption,
+    StoreKind, TestCall, ServerOption,
 };
-use log_format::ids::{Epoch, HostId, ImageId, JobId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, HostId, ImageId, JobId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -83,7 +83,8 @@ pub const VOLUME_IN_THE_WAY: &str = "an earlier volume of the server is in the w
 #[serde(deny_unknown_fields)]
 pub struct Fence {
     /// The virtual server that the request is about.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The server's epoch, as the sender of the request knows it.
     pub epoch: Epoch,
 }
@@ -99,7 +100,7 @@ pub enum Contents {
     /// A snapshot in the same pool. The volume stays whole when the snapshot is dropped.
     Point {
         /// The snapshot's virtual server: the same one at a takeover, another one for a clone.
-        of: VpsId,
+        of: ServerId,
         /// The id of the snapshot to copy.
         point: RecoveryPointId,
     },
@@ -185,7 +186,7 @@ pub struct RunConfig {
     pub more_addresses: Vec<NicConfig>,
     /// The server's options, such as its CPU limit.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub options: Vec<VpsOption>,
+    pub options: Vec<ServerOption>,
     /// The name servers of the server's networks; empty: the guest gets those of its host.
     #[serde(default, skip_serializing_if = "is_default")]
     pub name_servers: Vec<IpAddr>,
@@ -233,7 +234,8 @@ impl RunConfig {
 #[serde(deny_unknown_fields)]
 pub struct TargetRequirements {
     /// The virtual server that is to run on the host.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The server's settings. The engine, the pool and the bridges that they name must be usable.
     pub definition: RunConfig,
     /// The pool must hold this snapshot, and have room for a volume made from it.
@@ -262,25 +264,25 @@ pub enum EngineRequest {
     CheckHealth(Vec<HealthCheck>),
     /// Sends one bare ACK for each connection through the running server's own port, so that the
     /// peer notices that the connection is dead. Takes about a millisecond for each.
-    Wake(VpsId, RunConfig, Vec<DeadConnection>),
+    Wake(ServerId, RunConfig, Vec<DeadConnection>),
     /// Ends the foreign and premium calls of a running server. Takes up to half a minute with a hook.
-    Tolls(VpsId, RunConfig, Box<TollOrders>),
+    Tolls(ServerId, RunConfig, Box<TollOrders>),
     /// Registers at a running server's address, and calls its echo. Answered by
     /// [`EngineResponse::Called`] within half a minute.
-    TestCall(VpsId, NicConfig, TestCallOrder),
+    TestCall(ServerId, NicConfig, TestCallOrder),
     /// Hides that a server stops or boots from its peers on TCP, or ends that.
     HideResets(HiddenResets),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
     Space,
     /// Asks for a server's disk and memory use. Answered by [`EngineResponse::Usage`], within a
     /// second or two however busy the host is.
-    Inspect(VpsId),
+    Inspect(ServerId),
     /// Reads the counters of these servers, without a wait for a guest or a disk. Answered by
     /// [`EngineResponse::Counters`].
-    Counters(Vec<VpsId>),
+    Counters(Vec<ServerId>),
     /// Counts the audio of these servers from now on, and of no others. Answered by
     /// [`EngineResponse::Audio`].
-    Audio(Vec<VpsId>),
+    Audio(Vec<ServerId>),
     /// Scans all processes of the machine. Answered by [`EngineResponse::BusiestProcesses`], within
     /// a second or two however busy the host is.
     BusiestProcesses,
@@ -288,14 +290,16 @@ pub enum EngineRequest {
     /// cannot be used is an error, never an empty list.
     Points {
         /// The virtual server whose snapshots are listed.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// The name of the pool that holds the snapshots.
         pool: String,
     },
     /// Measures a snapshot's size, which may take long. Answered by [`EngineResponse::Bytes`].
     Measure {
         /// The virtual server that the snapshot belongs to.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// The name of the pool that holds the snapshot.
         pool: String,
         /// The snapshot to measure.
@@ -303,7 +307,7 @@ pub enum EngineRequest {
     },
     /// Measures a server's volume as a quota counts it: a container's data, or a machine's whole
     /// disk with the files beside it. Answered by [`EngineResponse::Bytes`].
-    MeasureVolume(VpsId),
+    MeasureVolume(ServerId),
     /// Fails with the reason if this host could not start a virtual server. It changes nothing.
     #[serde(rename = "Check")]
     CheckRequirements(TargetRequirements),
@@ -325,7 +329,7 @@ pub enum EngineRequest {
     /// Sets what guests must not reach. Answered by [`EngineResponse::Filtered`].
     Isolate(Isolation),
     /// Asks who has reached the ports of a server. Answered by [`EngineResponse::Visits`].
-    Visits(VpsId),
+    Visits(ServerId),
     /// Keeps guests from hosts and private networks. Answered by [`EngineResponse::Filtered`].
     Guard(Guard),
     /// Asks which open connections to hosts this guard would not let begin again. Answered by
@@ -397,7 +401,8 @@ pub enum EngineRequest {
     /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
         /// The virtual server that the snapshot belongs to.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// The name of the pool that holds the snapshot.
         pool: String,
         /// The snapshot to remove.
@@ -431,13 +436,13 @@ pub enum EngineRequest {
 
 impl EngineRequest {
     /// The virtual server whose snapshots this request reads or adds to, if any.
-    pub const fn snapshot_owner(&self) -> Option<VpsId> {
-        if let Self::CheckRequirements(TargetRequirements { vps, .. })
-        | Self::Snapshot(Fence { vps, .. }, _)
-        | Self::ReplaceVolume { fence: Fence { vps, .. }, .. }
-        | Self::MakeVolume { contents: Contents::Point { of: vps, .. }, .. } = self
+    pub const fn snapshot_owner(&self) -> Option<ServerId> {
+        if let Self::CheckRequirements(TargetRequirements { server, .. })
+        | Self::Snapshot(Fence { server, .. }, _)
+        | Self::ReplaceVolume { fence: Fence { server, .. }, .. }
+        | Self::MakeVolume { contents: Contents::Point { of: server, .. }, .. } = self
         {
-            Some(*vps)
+            Some(*server)
         } else {
             None
         }
@@ -448,7 +453,8 @@ impl EngineRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Running {
     /// The id of the virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The MAC address that the server's primary card has now.
     pub mac: Option<Mac>,
     /// Whether the server has lost a bridge, is paused, or has rebooted into its former settings.
@@ -515,13 +521,13 @@ pub enum EngineResponse {
     Liveness(Liveness),
     /// The reply to each question, in their order.
     #[serde(rename = "Replies")]
-    HealthCheckResults(Vec<(VpsId, HealthCheckResult)>),
+    HealthCheckResults(Vec<(ServerId, HealthCheckResult)>),
     /// The size of each pool.
     Space(Vec<Space>),
     /// The disk space, memory and CPU that a virtual server uses.
     Usage(Usage),
     /// The counters of each server that was asked for.
-    Counters(Vec<(VpsId, Counters)>),
+    Counters(Vec<(ServerId, Counters)>),
     /// The audio of each server whose ports count it, or why the kernel cannot count.
     Audio(Result<Vec<audio::ServerAudio>, log_format::event::Problem>),
     /// The busiest processes of the machine.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use log_format::event::HealthCheckSetting;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::NicConfig;
@@ -21,7 +21,8 @@ pub struct Liveness {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerLiveness {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The time since this run began, also by a reboot from inside; `None` without a process.
     pub run_millis: Option<u64>,
     /// Why the server is paused, if it is. The freeze for a snapshot is no pause.
@@ -207,7 +208,8 @@ pub enum PoolFlaw {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DamagedFile {
     /// The virtual server that it belongs to.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Its path there, which the guest has chosen.
     pub path: String,
     /// Whether it is in the server's newest snapshot here, and not in its volume.
@@ -232,7 +234,8 @@ pub enum PoolFault {
 #[serde(deny_unknown_fields)]
 pub struct HealthCheck {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// How it is checked.
     #[serde(rename = "ask")]
     pub probe: HealthProbe,

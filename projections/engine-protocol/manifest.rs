@@ -8,9 +8,9 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, OutsideAddress, OwnRules,
-    Reachability, TrunkPrefixes, VpsOption, VpsSpec,
+    Reachability, TrunkPrefixes, ServerOption, ServerSpec,
 };
-use log_format::ids::{ClusterId, RecoveryPointId, VpsId};
+use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +23,7 @@ pub struct Manifest {
     pub name: String,
     /// The server's id in the cluster that made the copy.
     #[serde(with = "text")]
-    pub id: VpsId,
+    pub id: ServerId,
     /// The snapshot; `None`: the server's volume, or an export of it.
     #[serde(with = "text")]
     pub point: Option<RecoveryPointId>,
@@ -58,13 +58,13 @@ pub struct Manifest {
     /// The server's overrides of the cluster's protection rules.
     pub rules: OwnRules,
     /// The options that differ from their default.
-    pub options: Vec<VpsOption>,
+    pub options: Vec<ServerOption>,
     /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside: Option<OutsideAddress>,
     /// The options about the numbers that it may call, apart for the same reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tolls: Vec<VpsOption>,
+    pub tolls: Vec<ServerOption>,
     /// The names of its certificate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate_names: Vec<String>,
@@ -108,7 +108,7 @@ impl Manifest {
     pub const MAX_BYTES: usize = 64 << 10;
 
     /// The settings that it describes, unchecked.
-    pub fn spec(&self) -> VpsSpec {
+    pub fn spec(&self) -> ServerSpec {
         let address =
             |own: &ManifestAddress| NicAddress { network: own.network.clone(), address: own.address.addr() };
         let nic = |card: &ManifestCard| Nic {
@@ -116,7 +116,7 @@ impl Manifest {
             mac: card.mac,
             addresses: card.addresses.iter().map(address).collect(),
         };
-        let mut spec = VpsSpec {
+        let mut spec = ServerSpec {
             name: self.name.clone(),
             partition: self.partition.clone(),
             engine: self.engine,
@@ -132,10 +132,10 @@ impl Manifest {
         let forwards = self.outside.clone().map(|outside| Forwards { outside, host: None });
         let own = Reachability { forwards, names: self.certificate_names.clone() };
         spec.drop_reachability();
-        spec.options.extend((!own.is_empty()).then_some(VpsOption::Reachability(own)));
+        spec.options.extend((!own.is_empty()).then_some(ServerOption::Reachability(own)));
         spec.options.extend(self.tolls.iter().cloned());
-        spec.options.extend(self.ports.clone().map(VpsOption::Ports));
-        let prefixes = VpsOption::TrunkPrefixes(TrunkPrefixes(self.trunk_prefixes.clone()));
+        spec.options.extend(self.ports.clone().map(ServerOption::Ports));
+        let prefixes = ServerOption::TrunkPrefixes(TrunkPrefixes(self.trunk_prefixes.clone()));
         spec.options.extend((!prefixes.is_default()).then_some(prefixes));
         spec
     }
@@ -146,7 +146,7 @@ mod text {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use super::{BackupExclusion, ClusterId, EngineKind, Mac, RecoveryPointId, Timestamp, VpsId};
+    use super::{BackupExclusion, ClusterId, EngineKind, Mac, RecoveryPointId, Timestamp, ServerId};
 
     pub(super) trait AsText: Sized {
         const EXAMPLE: &str;
@@ -173,7 +173,7 @@ mod text {
     }
 
     as_text! {
-        VpsId, "32 hexadecimal digits", std::convert::identity, VpsId::parse;
+        ServerId, "32 hexadecimal digits", std::convert::identity, ServerId::parse;
         RecoveryPointId, "32 hexadecimal digits", std::convert::identity, RecoveryPointId::parse;
         ClusterId, "32 hexadecimal digits", std::convert::identity, ClusterId::parse;
         Timestamp, "a time such as 2027-01-31T02:30:00Z", std::convert::identity, Timestamp::parse;

@@ -1,6 +1,6 @@
 //! The measurements from which a host makes the history of its servers, and its busiest processes.
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::Process;
@@ -28,7 +28,7 @@ pub struct Counters {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BusiestProcesses {
     /// Each with the host's PID, and with the server that it belongs to.
-    pub processes: Vec<(Process, Option<VpsId>)>,
+    pub processes: Vec<(Process, Option<ServerId>)>,
     /// The age of the list in milliseconds, if a new one has missed its deadline.
     pub stale_millis: Option<u64>,
 }

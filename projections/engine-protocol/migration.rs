@@ -1,7 +1,7 @@
 //! Requests for a live move. docs/internals/engines.md has the order of events.
 
 use log_format::event::CpuModel;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::{Fence, RunConfig};
@@ -23,7 +23,7 @@ pub enum MigrationRequest {
 #[serde(deny_unknown_fields)]
 pub enum MigrationSession {
     /// Sends the [`Hardware`] of a running machine, as JSON in one frame.
-    Describe(VpsId),
+    Describe(ServerId),
     /// Sends a running machine. Once it has let the target go on, the machine stays paused here
     /// until a start in a later epoch.
     Send(Fence),
@@ -33,9 +33,9 @@ pub enum MigrationSession {
 
 impl MigrationSession {
     /// The machine that moves.
-    pub const fn vps(&self) -> VpsId {
+    pub const fn server(&self) -> ServerId {
         match self {
-            Self::Describe(vps) | Self::Send(Fence { vps, .. }) | Self::Receive(Fence { vps, .. }, _) => *vps,
+            Self::Describe(server) | Self::Send(Fence { server, .. }) | Self::Receive(Fence { server, .. }, _) => *server,
         }
     }
 }

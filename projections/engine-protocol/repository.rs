@@ -1,7 +1,7 @@
 //! Requests about a restic repository.
 
 use log_format::event::{DataShare, Integrity, Problem};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::session::GuestPath;
@@ -74,7 +74,8 @@ pub enum RepositoryRequest {
     /// Fails unless the repository has this backup, and the pool can take it. It changes nothing.
     Find {
         /// The server whose volume is to be replaced.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// The pool of that volume.
         pool: String,
         /// The backup.
@@ -131,9 +132,9 @@ pub enum RepositorySession {
 
 impl RepositorySession {
     /// The virtual server whose backup is read.
-    pub const fn vps(&self) -> Option<VpsId> {
+    pub const fn server(&self) -> Option<ServerId> {
         match self {
-            Self::Download(_, file, _) => Some(file.vps),
+            Self::Download(_, file, _) => Some(file.server),
             Self::Export(_, manifest) => Some(manifest.id),
             Self::StoreState | Self::AppendState => None,
         }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::IpNet;
 pub use log_format::event::OutsideAddress;
 use log_format::event::{HostEncryption, KeySlot, PortRange, Protocol, TunnelKey};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
 /// The source ports that NAT takes at an address with forwards. No forward has one of them.
@@ -137,7 +137,7 @@ pub struct Claim {
     /// The address.
     pub address: IpAddr,
     /// The servers of this host that use it.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
     /// The name of one of them, for the hook.
     pub server_name: String,
     /// That server's bridge, if the address is to be announced.

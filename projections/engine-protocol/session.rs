@@ -10,7 +10,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{ImageId, RecoveryPointId, VpsId};
+use log_format::ids::{ImageId, RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::{ArchiveSession, MigrationSession, Password, RepositoryAccess, RepositorySession};
@@ -58,7 +58,8 @@ impl std::fmt::Debug for Exec {
 #[serde(deny_unknown_fields)]
 pub struct GuestPath {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The path, which is resolved inside the guest.
     pub path: String,
     /// Whether the data is a tar archive with one entry at its top, which may be a folder.
@@ -90,7 +91,7 @@ pub enum CertificateSession {
     Key,
     /// Answers the requests for these key authorizations until the session is cut: on port 80 of a
     /// server's addresses, or else of those that the host has or passes on.
-    Http(Option<VpsId>, Vec<String>),
+    Http(Option<ServerId>, Vec<String>),
     /// Has a hook set a TXT record, sends [`Frame::End`], and has the hook remove the record once
     /// the session is cut.
     Dns {
@@ -108,11 +109,12 @@ pub enum CertificateSession {
 #[serde(deny_unknown_fields)]
 pub enum SessionRequest {
     /// Runs a command in a running server. The session ends with the command's exit code.
-    Exec(VpsId, Exec),
+    Exec(ServerId, Exec),
     /// Sends what a container has printed, also before its last restarts.
     Output {
         /// The virtual server.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// Whether the session goes on to send what the container prints from now on.
         follows: bool,
     },
@@ -133,33 +135,33 @@ pub enum SessionRequest {
     /// Reads from a restic repository, or stores the state of the cluster there.
     Repository(RepositoryAccess, RepositorySession),
     /// Carries the protocol of VNC to the screen of a running machine, and back.
-    Screen(VpsId),
+    Screen(ServerId),
     /// Gives root of a running machine a new password, through its guest agent.
-    SetPassword(VpsId, Password),
+    SetPassword(ServerId, Password),
     /// Moves a running machine to another host.
     Migration(MigrationSession),
     /// Does what an order for a certificate needs root for.
     Certificate(CertificateSession),
     /// Watches a running container until [`Frame::End`]. The session then ends with the code 0 if
     /// its files and its services are as they were, and otherwise with 1.
-    Changes(VpsId),
+    Changes(ServerId),
 }
 
 impl SessionRequest {
     /// The virtual server that the session enters.
-    pub const fn vps(&self) -> Option<VpsId> {
+    pub const fn server(&self) -> Option<ServerId> {
         match self {
-            Self::Exec(vps, _)
-            | Self::Changes(vps)
-            | Self::Screen(vps)
-            | Self::SetPassword(vps, _)
-            | Self::Output { vps, .. }
-            | Self::Download(GuestPath { vps, .. }, _)
-            | Self::ListedUpload(GuestPath { vps, .. })
-            | Self::Upload(GuestPath { vps, .. }) => Some(*vps),
-            Self::Migration(session) => Some(session.vps()),
-            Self::Archive(session) => Some(session.vps()),
-            Self::Repository(_, session) => session.vps(),
+            Self::Exec(server, _)
+            | Self::Changes(server)
+            | Self::Screen(server)
+            | Self::SetPassword(server, _)
+            | Self::Output { server, .. }
+            | Self::Download(GuestPath { server, .. }, _)
+            | Self::ListedUpload(GuestPath { server, .. })
+            | Self::Upload(GuestPath { server, .. }) => Some(*server),
+            Self::Migration(session) => Some(session.server()),
+            Self::Archive(session) => Some(session.server()),
+            Self::Repository(_, session) => session.server(),
             Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports | Self::Certificate(_) => None,
         }
     }
@@ -170,7 +172,7 @@ impl SessionRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SipReport<'a> {
     /// The virtual server that has sent the datagram.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// The unchecked datagram. An empty one says that the service listens for this server's
     /// reports; it is sent when listening begins, and then once a minute.
     pub datagram: &'a [u8],
@@ -179,13 +181,13 @@ pub struct SipReport<'a> {
 impl<'a> SipReport<'a> {
     /// The frame that carries this report.
     pub fn into_frame(self) -> Frame {
-        Frame::Data([&self.vps.get()[..], self.datagram].concat())
+        Frame::Data([&self.server.get()[..], self.datagram].concat())
     }
 
     /// Reads the body of a frame; `None`: the body is too short.
     pub fn parse(body: &'a [u8]) -> Option<Self> {
         let (id, datagram) = body.split_first_chunk()?;
-        Some(Self { vps: VpsId::new(*id), datagram })
+        Some(Self { server: ServerId::new(*id), datagram })
     }
 }
 

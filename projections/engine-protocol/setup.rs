@@ -45,13 +45,13 @@ pub struct GuestSetup {
     pub is_second_volume: bool,
     /// The id that a machine has in the cluster from which its snapshot has come.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub id_at_source: Option<log_format::ids::VpsId>,
+    pub id_at_source: Option<log_format::ids::ServerId>,
     /// What the user gives to cloud-init in a virtual machine.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub user_data: String,
     /// The options of a virtual machine that its disk must fit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub options: Vec<log_format::event::VpsOption>,
+    pub options: Vec<log_format::event::ServerOption>,
 }
 
 impl std::fmt::Debug for GuestSetup {

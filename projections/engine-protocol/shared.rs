@@ -1,7 +1,7 @@
 //! The requests about shared pools. See docs/internals/fencing.md.
 
 use log_format::event::{CephPool, EngineKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::{Fence, Password};
@@ -60,6 +60,6 @@ pub enum SharedRequest {
 }
 
 /// The name under which a server's image in a shared pool is a pool of its own.
-pub fn image_pool(pool: &str, vps: VpsId) -> String {
-    format!("{pool}@{vps}")
+pub fn image_pool(pool: &str, server: ServerId) -> String {
+    format!("{pool}@{server}")
 }

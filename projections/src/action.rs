@@ -34,7 +34,7 @@ pub(crate) const ONE_TIME_PASSWORD: &str = "password.issue-one-time";
 const HOST: &[(&str, &str)] = &[("host", "host")];
 const USER: &[(&str, &str)] = &[("email", "user")];
 const FEED: &[(&str, &str)] = &[("feed", "feed")];
-const VPS: &[(&str, &str)] = &[("vps", "vps")];
+const SERVER: &[(&str, &str)] = &[("vps", "vps")];
 const IMAGE: &[(&str, &str)] = &[("image", "image")];
 const TASK: &[(&str, &str)] = &[("vps", "vps"), ("image", "image"), ("job", "task")];
 const SCHEDULE: &[(&str, &str)] = &[("schedule", "schedule")];
@@ -119,14 +119,14 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::PartitionCountriesSet => ("partition.set-countries", &[("partition", "partition")]),
         Kind::NetworkOffered => ("network.offer", &[("network", "network")]),
         Kind::NetworkFenceSet => ("network.fence", &[("network", "name")]),
-        Kind::VpsRanAlone => ("vps.run-alone", VPS),
-        Kind::VpsUndeleted => ("vps.undelete", VPS),
-        Kind::VpsPurged => ("vps.purge", VPS),
+        Kind::ServerRanAlone => ("vps.run-alone", SERVER),
+        Kind::ServerUndeleted => ("vps.undelete", SERVER),
+        Kind::ServerPurged => ("vps.purge", SERVER),
         Kind::PartitionUndeleted => ("partition.undelete", &[("partition", "partition")]),
         Kind::PartitionPurged => ("partition.purge", &[("former", "partition")]),
         Kind::HostReplaced => ("host.replace", HOST),
         Kind::HostRenumbered => ("host.renumber", HOST),
-        Kind::VpsKept | Kind::PartitionKept => return None,
+        Kind::ServerKept | Kind::PartitionKept => return None,
         Kind::NetworkRoutingSet => ("network.route", &[("network", "name")]),
         Kind::ForwardSet => ("vps.forward", &[("vps", "vps")]),
         Kind::UnblockEnded | Kind::UsageRecorded => return None,
@@ -151,7 +151,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ReachabilityLost | Kind::RenewalRescheduled | Kind::HookLimitFound => return None,
         Kind::CallBaselineLearned | Kind::DiallingLearned => return None,
         Kind::HomeCountrySet => ("calls.set-home", &[("partition", "partition")]),
-        Kind::TollsAllowed => ("vps.allow-calls", VPS),
+        Kind::TollsAllowed => ("vps.allow-calls", SERVER),
         Kind::UpdateDefined => return None,
         Kind::PartitionTollsSet => ("partition.tolls", &[("partition", "partition")]),
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
@@ -166,14 +166,14 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::CapacityMeasured | Kind::PoolJudged | Kind::PacketsFiltered => return None,
         Kind::ImageDefined => ("image.define", IMAGE),
         Kind::ImageRemoved => ("image.remove", IMAGE),
-        Kind::VpsEntered => ("vps.enter", VPS),
-        Kind::TestCallSet => ("vps.set-test-call", VPS),
-        Kind::TestCallMade => ("vps.test-call", VPS),
-        Kind::VpsAdded => ("vps.add", VPS),
-        Kind::VpsChanged => ("vps.change", VPS),
-        Kind::VpsPowerSet => ("vps.start", VPS),
-        Kind::VpsMoved => ("vps.switch-host", VPS),
-        Kind::VpsRemoved => ("vps.remove", VPS),
+        Kind::ServerEntered => ("vps.enter", SERVER),
+        Kind::TestCallSet => ("vps.set-test-call", SERVER),
+        Kind::TestCallMade => ("vps.test-call", SERVER),
+        Kind::ServerAdded => ("vps.add", SERVER),
+        Kind::ServerChanged => ("vps.change", SERVER),
+        Kind::ServerPowerSet => ("vps.start", SERVER),
+        Kind::ServerMoved => ("vps.switch-host", SERVER),
+        Kind::ServerRemoved => ("vps.remove", SERVER),
         Kind::JobStarted => ("task.start", TASK),
         Kind::JobEnded => ("task.end", TASK),
         Kind::LeftoversNoted => ("point.remove", &[("point", "point")]),
@@ -190,20 +190,20 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         // Its record is that of the entry which it holds.
         Kind::RecordCarried => return None,
         Kind::StateRestored => ("cluster.restore", &[]),
-        Kind::VpsAdopted => ("vps.adopt", &[("vps", "vps")]),
+        Kind::ServerAdopted => ("vps.adopt", &[("vps", "vps")]),
         Kind::SiteDefined => ("site.define", &[("site", "site")]),
         Kind::SiteRemoved => ("site.remove", &[("site", "site")]),
         Kind::ServerLocationSet => ("site.takeover", &[("vps", "vps"), ("site", "site")]),
         Kind::StateBackedUp | Kind::SiteJudged | Kind::SiteAllowlistSet => return None,
         Kind::SitePointExpected | Kind::SitePointReceived => return None,
-        Kind::SourceServerSet | Kind::PowerAtSiteSet | Kind::VpsImported => return None,
+        Kind::SourceServerSet | Kind::PowerAtSiteSet | Kind::ServerImported => return None,
         Kind::JobCharged | Kind::PhonesCounted | Kind::VolumeMeasured | Kind::ServerRemembered => {
             return None;
         }
         Kind::LeasePolicySet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
-        Kind::HostCapabilitiesReported | Kind::VpsObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
+        Kind::HostCapabilitiesReported | Kind::ServerObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
         Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
         Kind::JobPlanned
         | Kind::BridgeObserved
@@ -287,22 +287,22 @@ pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
 
 /// The partition of the virtual server or the quota that an event is about.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
-pub(crate) fn partition_of_vps(event: &Event) -> Option<&String> {
+pub(crate) fn partition_of_server(event: &Event) -> Option<&String> {
     let Event::Compute(event) = event else { return None };
     match &**event {
-        ComputeEvent::VpsAdded(added) => Some(&added.profile.partition),
+        ComputeEvent::ServerAdded(added) => Some(&added.profile.partition),
         // The record of a move to another partition names both, so it is the provider's.
-        ComputeEvent::VpsChanged(changed) => {
+        ComputeEvent::ServerChanged(changed) => {
             Some(&changed.after.partition).filter(|after| **after == changed.before.partition)
         }
         ComputeEvent::PartitionListed(listed) => Some(&listed.partition),
         ComputeEvent::PartitionDelisted(delisted) => Some(&delisted.partition),
         ComputeEvent::PartitionUnblocked(unblocked) => Some(&unblocked.partition),
         ComputeEvent::PartitionCountriesSet(set) => Some(&set.partition),
-        ComputeEvent::VpsPowerSet(set) => Some(&set.subject.partition),
-        ComputeEvent::VpsMoved(moved) => Some(&moved.subject.partition),
-        ComputeEvent::VpsRemoved(removed) => Some(&removed.subject.partition),
-        ComputeEvent::VpsEntered(entered) => Some(&entered.subject.partition),
+        ComputeEvent::ServerPowerSet(set) => Some(&set.subject.partition),
+        ComputeEvent::ServerMoved(moved) => Some(&moved.subject.partition),
+        ComputeEvent::ServerRemoved(removed) => Some(&removed.subject.partition),
+        ComputeEvent::ServerEntered(entered) => Some(&entered.subject.partition),
         ComputeEvent::ForwardSet(set) => Some(&set.subject.partition),
         ComputeEvent::PacketsFiltered(filtered) => Some(&filtered.subject.partition),
         ComputeEvent::SnapshotRemoved(removed) => Some(&removed.subject.partition),
@@ -354,7 +354,7 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
     if matches!(event, ComputeEvent::DrainSet(set) if !set.is_draining) {
         return Some("host.undrain");
     }
-    matches!(event, ComputeEvent::VpsPowerSet(set) if !set.is_on).then_some("vps.stop")
+    matches!(event, ComputeEvent::ServerPowerSet(set) if !set.is_on).then_some("vps.stop")
 }
 
 /// The name of an audited event's action.

@@ -50,7 +50,7 @@ pub use self::routes::{exposure_text, move_warning_text, unreachable_text};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::SYSTEM;
-use crate::decide::Vps;
+use crate::decide::Server;
 use crate::read::{Hosting, ReadModels};
 
 /// The most characters of each text of an alert.
@@ -88,9 +88,9 @@ impl AlertTarget {
     }
 
     /// A virtual server.
-    pub fn server(vps: &Vps) -> Self {
-        let named = Self::named(SubjectKind::Server, &vps.id.to_string(), &vps.profile.name);
-        Self { host: Some(vps.place.host), server: Some(vps.subject()), ..named }
+    pub fn server(server: &Server) -> Self {
+        let named = Self::named(SubjectKind::Server, &server.id.to_string(), &server.profile.name);
+        Self { host: Some(server.place.host), server: Some(server.subject()), ..named }
     }
 
     /// The name that people see.
@@ -124,8 +124,8 @@ impl AlertTarget {
 }
 
 /// Adds the servers that an alert about a host, a pool or a job concerns.
-pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Vps>) -> Alert {
-    Alert { servers: servers.take(Alert::MAX_SERVERS).map(Vps::subject).collect(), ..alert }
+pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Server>) -> Alert {
+    Alert { servers: servers.take(Alert::MAX_SERVERS).map(Server::subject).collect(), ..alert }
 }
 
 /// Adds the error message that has caused an alert.
@@ -149,7 +149,7 @@ fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
 /// with it to its next host.
 fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     match alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server) {
-        Some(server) => alert.reporter.and(views.compute.vps(server.id)).map(|vps| vps.place.host),
+        Some(server) => alert.reporter.and(views.compute.server(server.id)).map(|server| server.place.host),
         None => alert.reporter,
     }
 }
@@ -196,12 +196,12 @@ fn servers_text(servers: &[&Subject]) -> String {
 #[cfg(test)]
 mod tests {
     use log_format::event::{AlertsRaised, Event};
-    use log_format::ids::VpsId;
+    use log_format::ids::ServerId;
 
     use super::*;
 
     fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {
-        let subject = |(name, partition)| Subject { id: VpsId::new([1; 16]), name, partition };
+        let subject = |(name, partition)| Subject { id: ServerId::new([1; 16]), name, partition };
         let alert = AlertTarget::host(HostId::new(1), "h1").alert(AlertKind::HostInactive, "h1 is down", "");
         Alert { servers: servers.map(subject).collect(), ..with_error(alert, "no route") }
     }

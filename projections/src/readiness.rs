@@ -5,13 +5,13 @@ mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{BackupExclusion, HostFault, RecoveryPoint, SnapshotPurpose, VpsNetwork};
-use log_format::ids::{HostId, VpsId};
+use log_format::event::{BackupExclusion, HostFault, RecoveryPoint, SnapshotPurpose, ServerNetwork};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 pub use self::memory::{HostMemory, MemoryInUse};
 use crate::cluster_view::ClusterView;
-use crate::decide::{Channel, Compute, FailoverHold, AddressFailover, ManualReason, Survival, Vps};
+use crate::decide::{Channel, Compute, FailoverHold, AddressFailover, ManualReason, Survival, Server};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// Below so many voters, the cluster has no leases and does not outlast its first host.
@@ -117,7 +117,7 @@ pub struct Gap<'a> {
     /// The reason.
     pub kind: GapKind,
     /// The servers; none for a gap of the alerts.
-    pub servers: Vec<&'a Vps>,
+    pub servers: Vec<&'a Server>,
 }
 
 /// What the death of a host would mean.
@@ -128,9 +128,9 @@ pub struct HostForecast<'a> {
     /// Whether the other hosts could still decide.
     pub keeps_majority: bool,
     /// Its servers, in the order of a failover.
-    pub outcomes: Vec<(&'a Vps, Survival<'a>)>,
+    pub outcomes: Vec<(&'a Server, Survival<'a>)>,
     /// Those that would fail over to a host that lacks the memory which they use.
-    pub short_of_memory: Vec<VpsId>,
+    pub short_of_memory: Vec<ServerId>,
 }
 
 impl HostForecast<'_> {
@@ -139,11 +139,11 @@ impl HostForecast<'_> {
         &self,
         shown: Hosting<'_>,
         cluster: &ClusterView,
-        vps: &Vps,
+        server: &Server,
         outcome: Survival<'_>,
     ) -> Option<GapKind> {
-        let lacks_memory = || self.short_of_memory.contains(&vps.id).then_some(GapKind::NoRoom);
-        gap_of_outcome(shown, cluster, vps, outcome).or_else(lacks_memory)
+        let lacks_memory = || self.short_of_memory.contains(&server.id).then_some(GapKind::NoRoom);
+        gap_of_outcome(shown, cluster, server, outcome).or_else(lacks_memory)
     }
 }
 
@@ -162,7 +162,7 @@ pub enum BackupState {
 #[derive(Debug, Clone, Copy)]
 pub struct BackedUp<'a> {
     /// The server.
-    pub vps: &'a Vps,
+    pub server: &'a Server,
     /// Whether they are fresh.
     pub state: BackupState,
     /// Whether a site or a repository on another machine has a copy, and gets the next ones.
@@ -232,7 +232,7 @@ pub struct Readiness<'a> {
 
 impl<'a> Readiness<'a> {
     /// The answer for a reader who sees these servers, by the log alone.
-    pub fn of(shown: Hosting<'a>, cluster: &ClusterView, sees: impl Fn(&Vps) -> bool) -> Self {
+    pub fn of(shown: Hosting<'a>, cluster: &ClusterView, sees: impl Fn(&Server) -> bool) -> Self {
         Self::measured(shown, cluster, &MemoryInUse::new(), sees)
     }
 
@@ -241,45 +241,45 @@ impl<'a> Readiness<'a> {
         shown: Hosting<'a>,
         cluster: &ClusterView,
         memory: &MemoryInUse,
-        sees: impl Fn(&Vps) -> bool,
+        sees: impl Fn(&Server) -> bool,
     ) -> Self {
         let mut hosts =
             Vec::from_iter(hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)));
         for host in &mut hosts {
             host.short_of_memory = memory::short_of_memory(host, memory);
-            host.outcomes.retain(|(vps, _)| sees(vps));
+            host.outcomes.retain(|(server, _)| sees(server));
         }
-        let is_backed_up = |vps: &&Vps| {
-            sees(vps)
-                && vps.profile.exclusion != BackupExclusion::Always
-                && shown.compute.taken_over_by(vps.id).is_none()
-                && shown.compute.source_server(vps.id).is_none()
+        let is_backed_up = |server: &&Server| {
+            sees(server)
+                && server.profile.exclusion != BackupExclusion::Always
+                && shown.compute.taken_over_by(server.id).is_none()
+                && shown.compute.source_server(server.id).is_none()
         };
         let backups =
-            Vec::from_iter(shown.compute.servers().filter(is_backed_up).map(|vps| backed_up(shown, vps)));
+            Vec::from_iter(shown.compute.servers().filter(is_backed_up).map(|server| backed_up(shown, server)));
         let alerts = AlertReach::of(shown);
 
         let outcomes =
-            hosts.iter().flat_map(|host| host.outcomes.iter().map(move |(vps, outcome)| (host, *vps, *outcome)));
+            hosts.iter().flat_map(|host| host.outcomes.iter().map(move |(server, outcome)| (host, *server, *outcome)));
         let found = outcomes
-            .filter_map(|(host, vps, outcome)| Some((host.gap_of(shown, cluster, vps, outcome)?, vps)))
+            .filter_map(|(host, server, outcome)| Some((host.gap_of(shown, cluster, server, outcome)?, server)))
             .chain(
                 shown
                     .compute
                     .misplaced()
                     .into_iter()
-                    .filter(|vps| sees(vps))
-                    .map(|vps| (GapKind::Misplaced, vps)),
+                    .filter(|server| sees(server))
+                    .map(|server| (GapKind::Misplaced, server)),
             )
             .chain(gaps_of_forwards(shown, &hosts))
             .chain(hosts.iter().flat_map(|host| beyond_hook_limits(shown.compute, host)))
-            .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))))
-            .chain(backups.iter().filter_map(|own| Some((own.restore_test_gap?, own.vps))));
+            .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.server))))
+            .chain(backups.iter().filter_map(|own| Some((own.restore_test_gap?, own.server))));
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
-        found.for_each(|(kind, vps)| by_kind.entry(kind).or_default().push(vps));
+        found.for_each(|(kind, server)| by_kind.entry(kind).or_default().push(server));
         by_kind.values_mut().for_each(|servers| {
-            servers.sort_by_key(|vps| &vps.profile.name);
-            servers.dedup_by_key(|vps| vps.id);
+            servers.sort_by_key(|server| &server.profile.name);
+            servers.dedup_by_key(|server| server.id);
         });
         let gaps = by_kind.into_iter().map(|(kind, servers)| Gap { kind, servers }).collect();
         Self { hosts, backups, alerts, gaps }
@@ -298,42 +298,42 @@ pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> 
 pub fn gap_of_outcome(
     shown: Hosting<'_>,
     cluster: &ClusterView,
-    vps: &Vps,
+    server: &Server,
     outcome: Survival<'_>,
 ) -> Option<GapKind> {
     let compute = shown.compute;
     let is_copied = || {
-        compute.plans_of(vps).any(|plan| {
-            plan.schedule.destination.is_host() && plan.schedule.is_enabled && compute.copies(plan, vps)
+        compute.plans_of(server).any(|plan| {
+            plan.schedule.destination.is_host() && plan.schedule.is_enabled && compute.copies(plan, server)
         })
     };
     Some(match outcome {
-        Survival::FailsOver(_) => return gap_of_address(shown, vps),
+        Survival::FailsOver(_) => return gap_of_address(shown, server),
         Survival::SwitchedOff(_) => return None,
         Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
-            if unreached_standby(compute, vps).is_some() =>
+            if unreached_standby(compute, server).is_some() =>
         {
             GapKind::StandbyUnreached
         }
         Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
-            if unfit_standby(compute, vps).is_some() =>
+            if unfit_standby(compute, server).is_some() =>
         {
             GapKind::StandbyUnfit
         }
         Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
-            if compute.is_shared(&vps.place) =>
+            if compute.is_shared(&server.place) =>
         {
             GapKind::PoolNotShared
         }
         Survival::NoReplica if is_copied() => GapKind::NoReplica,
         // That is how a person says that a server needs no copy of any kind.
         Survival::NoReplica
-            if vps.profile.exclusion == BackupExclusion::Always && vps.safety.copies.is_none() =>
+            if server.profile.exclusion == BackupExclusion::Always && server.safety.copies.is_none() =>
         {
             return None;
         }
-        Survival::NoReplica if !compute.has_host_for_copies(vps) => GapKind::NoOtherHost,
-        Survival::NoReplica if vps.safety.copies.is_some() => GapKind::NoReplica,
+        Survival::NoReplica if !compute.has_host_for_copies(server) => GapKind::NoOtherHost,
+        Survival::NoReplica if server.safety.copies.is_some() => GapKind::NoReplica,
         Survival::NoReplica => GapKind::NotReplicated,
         Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => GapKind::TooFewHosts,
         Survival::NeedsPerson(_, ManualReason::NoMajority) => GapKind::NoMajority,
@@ -344,8 +344,8 @@ pub fn gap_of_outcome(
             FailoverHold::NoTarget => GapKind::NoReplica,
             FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldReplica,
             FailoverHold::NoRoom => GapKind::NoRoom,
-            FailoverHold::AddressStays if compute.is_tied_to_host(vps) => {
-                gap_of_address(shown, vps).unwrap_or(GapKind::AddressStays)
+            FailoverHold::AddressStays if compute.is_tied_to_host(server) => {
+                gap_of_address(shown, server).unwrap_or(GapKind::AddressStays)
             }
             FailoverHold::AddressStays => GapKind::AddressStays,
         },
@@ -353,63 +353,63 @@ pub fn gap_of_outcome(
 }
 
 /// A host with a server's data that does not reach one of its networks, and that network.
-fn unreached_standby<'a>(compute: &'a Compute, vps: &Vps) -> Option<(HostId, &'a VpsNetwork)> {
-    compute.recoveries(vps).find_map(|at| {
-        let (network, _) = compute.lost_uplink(at.host, &vps.profile.nics)?;
+fn unreached_standby<'a>(compute: &'a Compute, server: &Server) -> Option<(HostId, &'a ServerNetwork)> {
+    compute.recoveries(server).find_map(|at| {
+        let (network, _) = compute.lost_uplink(at.host, &server.profile.nics)?;
         Some((at.host, compute.network(network)?))
     })
 }
 
 /// A host with a machine's data whose processor could not run it.
-fn unfit_standby(compute: &Compute, vps: &Vps) -> Option<HostId> {
-    compute.recoveries(vps).map(|at| at.host).find(|host| compute.lacks_processor_for(*host, &vps.profile))
+fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
+    compute.recoveries(server).map(|at| at.host).find(|host| compute.lacks_processor_for(*host, &server.profile))
 }
 
 /// The running servers that leave the network when their host loses the majority and its standbys,
 /// by reason. That is no gap: they fail over as well as any, and many networks allow nothing else.
 pub fn left_to_majority<'a>(
     shown: Hosting<'a>,
-    sees: impl Fn(&Vps) -> bool,
-) -> BTreeMap<MajorityReason, Vec<&'a Vps>> {
+    sees: impl Fn(&Server) -> bool,
+) -> BTreeMap<MajorityReason, Vec<&'a Server>> {
     let mut by_reason: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let running = shown.compute.servers().filter(|vps| vps.is_on && sees(vps));
-    for (reason, vps) in running.filter_map(|vps| Some((shown.majority_reason(vps)?, vps))) {
-        by_reason.entry(reason).or_default().push(vps);
+    let running = shown.compute.servers().filter(|server| server.is_on && sees(server));
+    for (reason, server) in running.filter_map(|server| Some((shown.majority_reason(server)?, server))) {
+        by_reason.entry(reason).or_default().push(server);
     }
     by_reason
 }
 
 /// Why a server would not be reached after its failover.
-fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, vps: &Vps) -> Option<GapKind> {
-    if compute.forwards_of(vps.id).is_some_and(|own| own.host.is_some()) {
+fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
+    if compute.forwards_of(server.id).is_some_and(|own| own.host.is_some()) {
         return Some(GapKind::ForwardAtHost);
     }
-    let stays = compute.move_warnings(vps).iter().any(|(_, network)| compute.follows(network) == AddressFailover::No);
+    let stays = compute.move_warnings(server).iter().any(|(_, network)| compute.follows(network) == AddressFailover::No);
     stays.then_some(GapKind::AddressStays)
 }
 
 /// A shared address stays at a dead host as long as one of its servers does.
-fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(GapKind, &'a Vps)> {
+fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(GapKind, &'a Server)> {
     let all = || {
         hosts
             .iter()
             .flat_map(|host| &host.outcomes)
-            .filter_map(|(vps, outcome)| Some((*vps, outcome, shown.compute.forwards_of(vps.id)?)))
+            .filter_map(|(server, outcome)| Some((*server, outcome, shown.compute.forwards_of(server.id)?)))
     };
-    let tied = BTreeMap::from_iter(all().filter_map(|(vps, outcome, own)| {
-        let stays = vps.is_on && !matches!(outcome, Survival::FailsOver(_));
-        (stays && shown.compute.forwarding_host(own) == Some(vps.place.host))
-            .then_some((own.outside.address, vps.id))
+    let tied = BTreeMap::from_iter(all().filter_map(|(server, outcome, own)| {
+        let stays = server.is_on && !matches!(outcome, Survival::FailsOver(_));
+        (stays && shown.compute.forwarding_host(own) == Some(server.place.host))
+            .then_some((own.outside.address, server.id))
     }));
-    let found = all().filter_map(|(vps, _, own)| match own.host {
-        Some(_) => Some((GapKind::ForwardAtHost, vps)),
-        None => (*tied.get(&own.outside.address)? != vps.id).then_some((GapKind::AddressStays, vps)),
+    let found = all().filter_map(|(server, _, own)| match own.host {
+        Some(_) => Some((GapKind::ForwardAtHost, server)),
+        None => (*tied.get(&own.outside.address)? != server.id).then_some((GapKind::AddressStays, server)),
     });
     found.collect()
 }
 
 /// The servers of a host whose addresses would be switched only in the hour after the first.
-fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(GapKind, &'a Vps)> {
+fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(GapKind, &'a Server)> {
     let mut switched = BTreeMap::<String, BTreeSet<_>>::new();
     let mut is_beyond = |address| {
         compute.network_with(address).and_then(|network| compute.routing_of(network).on_move).is_some_and(
@@ -421,64 +421,64 @@ fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(Ga
         )
     };
     let coming = host.outcomes.iter().filter(|(_, outcome)| matches!(outcome, Survival::FailsOver(_)));
-    let late = coming.map(|(vps, _)| *vps).filter(|vps| {
-        let outside = vps.forwards().filter(|own| own.host.is_none()).map(|own| own.outside.address);
-        vps.profile.addresses().map(|own| own.address).chain(outside).any(&mut is_beyond)
+    let late = coming.map(|(server, _)| *server).filter(|server| {
+        let outside = server.forwards().filter(|own| own.host.is_none()).map(|own| own.outside.address);
+        server.profile.addresses().map(|own| own.address).chain(outside).any(&mut is_beyond)
     });
-    late.map(|vps| (GapKind::HookLimit, vps)).collect()
+    late.map(|server| (GapKind::HookLimit, server)).collect()
 }
 
-fn has_backup_job(shown: Hosting<'_>, vps: &Vps) -> bool {
-    shown.compute.plans_of(vps).any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
+fn has_backup_job(shown: Hosting<'_>, server: &Server) -> bool {
+    shown.compute.plans_of(server).any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
 }
 
 /// Whether a server's backups are fresh. One job that is on time is enough, so that a further job
 /// with a shorter cycle makes them no worse.
-pub fn backup_state(shown: Hosting<'_>, vps: &Vps) -> BackupState {
-    let Some(newest) = shown.backups(vps).next_back() else { return BackupState::None };
+pub fn backup_state(shown: Hosting<'_>, server: &Server) -> BackupState {
+    let Some(newest) = shown.backups(server).next_back() else { return BackupState::None };
     let age = shown.now.since(newest.taken_at);
     let mut jobs =
-        shown.compute.plans_of(vps).filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
-    let is_fresh = jobs.any(|plan| !shown.compute.copies(plan, vps) || age <= plan.goal(vps, shown.now));
+        shown.compute.plans_of(server).filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
+    let is_fresh = jobs.any(|plan| !shown.compute.copies(plan, server) || age <= plan.goal(server, shown.now));
     if is_fresh { BackupState::Fresh } else { BackupState::Late }
 }
 
-fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
-    let state = backup_state(shown, vps);
+fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
+    let state = backup_state(shown, server);
     let is_outside = |point: &&RecoveryPoint| {
         let repository = shown.compute.repository_of(point).and_then(|name| shown.compute.repository(name));
-        repository.is_some_and(|own| own.is_outside_of(vps.place.host))
+        repository.is_some_and(|own| own.is_outside_of(server.place.host))
             || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &RecoveryPoint| {
-        let mut plans = shown.compute.plans_of(vps).filter(|plan| plan.schedule.is_enabled);
-        plans.any(|plan| plan.purpose() == point.purpose && !shown.is_late(point, plan.goal(vps, shown.now)))
+        let mut plans = shown.compute.plans_of(server).filter(|plan| plan.schedule.is_enabled);
+        plans.any(|plan| plan.purpose() == point.purpose && !shown.is_late(point, plan.goal(server, shown.now)))
     };
     BackedUp {
-        vps,
+        server,
         state,
-        restore_test_gap: gap_of_restore_tests(shown, vps),
-        is_outside: shown.compute.points_of(vps.id).iter().rev().filter(is_outside).any(is_kept_up),
+        restore_test_gap: gap_of_restore_tests(shown, server),
+        is_outside: shown.compute.points_of(server.id).iter().rev().filter(is_outside).any(is_kept_up),
     }
 }
 
 fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
     match own.state {
         BackupState::Fresh => (!own.is_outside).then_some(GapKind::BackupInside),
-        BackupState::None | BackupState::Late if has_backup_job(shown, own.vps) => {
+        BackupState::None | BackupState::Late if has_backup_job(shown, own.server) => {
             Some(GapKind::NoFreshBackup)
         }
         BackupState::None | BackupState::Late => Some(GapKind::NotBackedUp),
     }
 }
 
-fn gap_of_restore_tests(Hosting { compute, now, .. }: Hosting<'_>, vps: &Vps) -> Option<GapKind> {
+fn gap_of_restore_tests(Hosting { compute, now, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
     let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|own| !own.tests_each_backup);
-    if compute.has_failed_restore_test(vps) {
+    if compute.has_failed_restore_test(server) {
         Some(GapKind::RestoreTestFailed)
-    } else if compute.restore_test_cycle().is_none() && vps.backup_tests.keys().any(is_unchecked) {
+    } else if compute.restore_test_cycle().is_none() && server.backup_tests.keys().any(is_unchecked) {
         Some(GapKind::NotRestoreTested)
     } else {
-        compute.has_late_restore_test(vps, now).then_some(GapKind::RestoreTestLate)
+        compute.has_late_restore_test(server, now).then_some(GapKind::RestoreTestLate)
     }
 }

@@ -8,9 +8,9 @@ use ipnet::IpNet;
 use log_format::event::{
     AccessEvent, AccountEvent, Alert, AttackEvent, CallerIdentified, ChapterEvent, ComputeEvent,
     DenylistEvent, Event, MailEvent, MembershipEvent, Person, Profile, Scope, Selection, SettingsEvent,
-    Subject, VpsSpec,
+    Subject, ServerSpec,
 };
-use log_format::ids::{HostId, JobId, UserId, VpsId};
+use log_format::ids::{HostId, JobId, UserId, ServerId};
 
 use crate::block_table::network_of;
 
@@ -18,7 +18,7 @@ use crate::block_table::network_of;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EventSubject<'a> {
     /// A virtual server, with its name at that time if the event has it.
-    Server(VpsId, Option<&'a str>),
+    Server(ServerId, Option<&'a str>),
     /// A customer, or `system`.
     Customer(&'a str),
     /// A host.
@@ -35,7 +35,7 @@ pub enum EventSubject<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WantedSubject {
     /// A server, under all its names.
-    Server(VpsId),
+    Server(ServerId),
     /// All servers that have had this name.
     ServerNamed(String),
     /// All customers that have had this name.
@@ -135,7 +135,7 @@ impl<'a> Subjects<'a> {
         self.and(names.into_iter().map(|name| EventSubject::Customer(name)))
     }
 
-    fn ids(&mut self, ids: impl IntoIterator<Item = &'a VpsId>) -> &mut Self {
+    fn ids(&mut self, ids: impl IntoIterator<Item = &'a ServerId>) -> &mut Self {
         self.and(ids.into_iter().map(|id| EventSubject::Server(*id, None)))
     }
 
@@ -147,7 +147,7 @@ impl<'a> Subjects<'a> {
         servers.into_iter().fold(self, |all, server| all.server(server))
     }
 
-    fn spec(&mut self, id: VpsId, spec: &'a VpsSpec) -> &mut Self {
+    fn spec(&mut self, id: ServerId, spec: &'a ServerSpec) -> &mut Self {
         self.and([EventSubject::Server(id, Some(&spec.name))]).customer(&spec.partition)
     }
 
@@ -241,27 +241,27 @@ impl<'a> Subjects<'a> {
     fn of_compute(&mut self, event: &'a ComputeEvent) -> &mut Self {
         use ComputeEvent as E;
         match event {
-            E::VpsAdded(event) => self.spec(event.vps, &event.profile).host(event.place.host),
-            E::VpsChanged(event) => self.spec(event.vps, &event.after).spec(event.vps, &event.before),
-            E::ServerRemembered(event) => self.spec(event.vps, &event.profile),
-            E::RecoveryPointKept(event) => self.spec(event.point.vps, &event.point.profile),
-            E::VpsMoved(event) => self.server(&event.subject).host(event.to.host),
-            E::VpsRanAlone(event) => self.server(&event.subject).host(event.host),
+            E::ServerAdded(event) => self.spec(event.server, &event.profile).host(event.place.host),
+            E::ServerChanged(event) => self.spec(event.server, &event.after).spec(event.server, &event.before),
+            E::ServerRemembered(event) => self.spec(event.server, &event.profile),
+            E::RecoveryPointKept(event) => self.spec(event.point.server, &event.point.profile),
+            E::ServerMoved(event) => self.server(&event.subject).host(event.to.host),
+            E::ServerRanAlone(event) => self.server(&event.subject).host(event.host),
             E::RecoveryPointLost(event) => self.server(&event.subject).host(event.place.host),
             E::PhonesCounted(event) => self.server(&event.subject).task(event.job),
             E::OutageEnded(event) => {
                 let outage = &event.outage;
                 self.server(&outage.subject).host(outage.host).and(outage.job.map(EventSubject::Task))
             }
-            E::VpsPowerSet(event) => self.server(&event.subject),
-            E::VpsObserved(event) => self.server(&event.subject),
-            E::VpsRemoved(event) => self.server(&event.subject),
-            E::VpsKept(event) => self.server(&event.subject),
-            E::VpsUndeleted(event) => self.server(&event.subject),
-            E::VpsPurged(event) => self.server(&event.subject),
-            E::VpsEntered(event) => self.server(&event.subject),
-            E::VpsAdopted(event) => self.server(&event.subject),
-            E::VpsImported(event) => self.server(&event.subject),
+            E::ServerPowerSet(event) => self.server(&event.subject),
+            E::ServerObserved(event) => self.server(&event.subject),
+            E::ServerRemoved(event) => self.server(&event.subject),
+            E::ServerKept(event) => self.server(&event.subject),
+            E::ServerUndeleted(event) => self.server(&event.subject),
+            E::ServerPurged(event) => self.server(&event.subject),
+            E::ServerEntered(event) => self.server(&event.subject),
+            E::ServerAdopted(event) => self.server(&event.subject),
+            E::ServerImported(event) => self.server(&event.subject),
             E::PacketsFiltered(event) => self.server(&event.subject),
             E::SipAnswered(event) => self.server(&event.subject),
             E::SnapshotRemoved(event) => self.server(&event.subject),
@@ -305,9 +305,9 @@ impl<'a> Subjects<'a> {
             E::JobCharged(event) => self.task(event.job),
             E::GuestSetupSealed(event) => self.task(event.job),
             E::LeftoversNoted(event) => {
-                self.and(event.job.map(EventSubject::Task)).ids(event.leftovers.iter().map(|left| &left.vps))
+                self.and(event.job.map(EventSubject::Task)).ids(event.leftovers.iter().map(|left| &left.server))
             }
-            E::LeftoverRemoved(event) => self.ids([&event.leftover.vps]).host(event.leftover.place.host),
+            E::LeftoverRemoved(event) => self.ids([&event.leftover.server]).host(event.leftover.place.host),
             E::RunClaimed(event) => self.ids(&event.servers),
             E::RoundClaimed(event) => self.ids(&event.servers),
             E::RoutinesBegun(event) => self.ids(&event.servers),
@@ -315,10 +315,10 @@ impl<'a> Subjects<'a> {
             E::FenceStageSet(event) => self.ids(&event.servers),
             E::ChoicesFound(event) => self.ids(&event.servers),
             E::BatchOrdered(event) => self.ids(&event.servers),
-            E::SitePointExpected(event) => self.ids([&event.vps]),
-            E::SitePointReceived(event) => self.ids([&event.vps]),
-            E::SourceServerSet(event) => self.ids([&event.vps]),
-            E::BatchAdvanced(event) => self.ids(event.items.iter().map(|item| &item.vps)),
+            E::SitePointExpected(event) => self.ids([&event.server]),
+            E::SitePointReceived(event) => self.ids([&event.server]),
+            E::SourceServerSet(event) => self.ids([&event.server]),
+            E::BatchAdvanced(event) => self.ids(event.items.iter().map(|item| &item.server)),
             E::RoutinesAdvanced(event) => {
                 self.ids(&event.unchanged).ids(&event.changed).ids(&event.copied).ids(&event.dropped)
             }
@@ -337,7 +337,7 @@ impl<'a> Subjects<'a> {
             E::CertificateNamesGiven(event) => self.customer(&event.partition),
             E::CallsRead(event) => self.customer(&event.partition),
             E::PartitionPurged(event) => self.customer(&event.former),
-            E::LimitsImposed(event) => self.ids(&event.vps).customer(&event.partition),
+            E::LimitsImposed(event) => self.ids(&event.server).customer(&event.partition),
             E::CallRecordsSet(event) => self.named_customers(&event.partition),
             E::NetworkOffered(event) => self.named_customers(&event.partition),
             E::NetworkDefined(event) => self.customer(&event.network.partition),

@@ -56,9 +56,9 @@ impl Undo {
             | Kind::NetworkReachSet
             | Kind::NetworkRoutingSet
             | Kind::NetworkFenceSet
-            | Kind::VpsAdded
-            | Kind::VpsChanged
-            | Kind::VpsPowerSet
+            | Kind::ServerAdded
+            | Kind::ServerChanged
+            | Kind::ServerPowerSet
             | Kind::EndpointNamed
             | Kind::ScheduleDefined
             | Kind::FailoverSet
@@ -80,7 +80,7 @@ impl Undo {
             | Kind::RecoveryPointTested
             | Kind::JobStarted
             | Kind::JobEnded
-            | Kind::VpsEntered
+            | Kind::ServerEntered
             | Kind::CallsRead
             | Kind::ChangeRequested
             | Kind::RequestNoted
@@ -101,10 +101,10 @@ impl Undo {
             | Kind::SnapshotRemoved
             | Kind::RecoveryPointLost
             | Kind::SpentPointsRemoved
-            | Kind::VpsPurged
+            | Kind::ServerPurged
             | Kind::PartitionPurged => Self::Remains,
-            Kind::VpsObserved
-            | Kind::VpsMoved
+            Kind::ServerObserved
+            | Kind::ServerMoved
             | Kind::VolumeMeasured
             | Kind::PacketsFiltered
             | Kind::BridgeObserved
@@ -144,7 +144,7 @@ impl Undo {
             }
             // The steps of tasks, which have ended by the time of a removal, and those of the undo.
             Kind::PartitionRemoved
-            | Kind::VpsRemoved
+            | Kind::ServerRemoved
             | Kind::JobStepDone
             | Kind::JobStepFailed
             | Kind::JobHandedOver
@@ -153,15 +153,15 @@ impl Undo {
             | Kind::JobPlanned
             | Kind::GuestSetupSealed
             | Kind::JobDeadlineSet
-            | Kind::VpsAdopted
-            | Kind::VpsImported
+            | Kind::ServerAdopted
+            | Kind::ServerImported
             | Kind::JobCharged
             | Kind::BatchOrdered
             | Kind::BatchAdvanced
             | Kind::BatchCancelled
-            | Kind::VpsRanAlone
-            | Kind::VpsKept
-            | Kind::VpsUndeleted
+            | Kind::ServerRanAlone
+            | Kind::ServerKept
+            | Kind::ServerUndeleted
             | Kind::PartitionKept
             | Kind::PartitionUndeleted
             | Kind::UpdateDefined => Self::Unconcerned,

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{LeaseAbsence, Output, Problem};
-use log_format::ids::{HostId, JobId, LogIndex, VpsId};
+use log_format::ids::{HostId, JobId, LogIndex, ServerId};
 use projections::decide::{Compute, ComputeCommand, Model, Report};
 
 use self::checks::{Checks, Machines};
@@ -151,13 +151,13 @@ pub(crate) struct Site {
     /// The lease in the configuration of each host that does not have [`LEASE_SECONDS`].
     lease_seconds: BTreeMap<HostId, u32>,
     /// The servers that have a call.
-    calls: BTreeSet<VpsId>,
+    calls: BTreeSet<ServerId>,
     /// Second copies of reports about leases, each with the time at which it is submitted.
     late_reports: Vec<(Duration, HostId, Report)>,
     /// What the hosts ask of repositories and of other clusters.
     outside: Outside,
     /// The bytes of each server that has grown.
-    sizes: BTreeMap<VpsId, u64>,
+    sizes: BTreeMap<ServerId, u64>,
     /// The updates whose command has begun, each with its host.
     commands: BTreeMap<JobId, HostId>,
 }
@@ -168,7 +168,7 @@ struct Outside {
     /// The steps that wait, each with its result once it has one.
     steps: BTreeMap<(HostId, JobId), Option<Result<Output, Problem>>>,
     /// The sites that booting hosts ask, each with the servers that it runs once it has answered.
-    questions: BTreeMap<(HostId, String), Option<Vec<VpsId>>>,
+    questions: BTreeMap<(HostId, String), Option<Vec<ServerId>>>,
     /// The hosts that have heard of their removal.
     removed: BTreeSet<HostId>,
 }
@@ -250,7 +250,7 @@ impl Site {
 
     fn inject_faults(&mut self, context: &StepContext<'_>) {
         for (host, state) in &context.states {
-            let is_protected = state.servers().any(|vps| vps.is_on && state.replicas(vps).next().is_some());
+            let is_protected = state.servers().any(|server| server.is_on && state.replicas(server).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance(200) {
                 let command = users::protect(&mut self.prng, state, *host);
                 self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
@@ -275,10 +275,10 @@ impl Site {
                 let absence = if self.prng.chance(300) { LeaseAbsence::ShutDown } else { long };
                 self.stop_in_order(*host, absence, context.now);
             }
-            if let Some(vps) =
-                state.servers().find(|_| self.prng.chance(20)).filter(|vps| !self.calls.remove(&vps.id))
+            if let Some(server) =
+                state.servers().find(|_| self.prng.chance(20)).filter(|server| !self.calls.remove(&server.id))
             {
-                self.calls.insert(vps.id);
+                self.calls.insert(server.id);
             }
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state.open_jobs().any(|job| job.changes_host() && job.at.host == *host);

@@ -47,14 +47,14 @@ pub mod tasks;
 mod test_call;
 mod updates;
 pub mod usage;
-pub mod vps;
+pub mod server;
 mod whole_host;
 
 use std::fmt::Display;
 use std::str::FromStr;
 
 use api_types::Time;
-use api_types::compute::{Lack, VpsProblem, format_seconds};
+use api_types::compute::{Lack, ServerProblem, format_seconds};
 use clap::Args;
 use engine_protocol::format_bytes;
 use log_format::time::Timestamp;
@@ -217,7 +217,7 @@ fn underscores_to_spaces(word: &impl Display) -> String {
 }
 
 /// The description of a problem, safe to print; `None` gives an empty string.
-fn problem_text(problem: Option<&VpsProblem>) -> String {
+fn problem_text(problem: Option<&ServerProblem>) -> String {
     text_or_empty(problem.map(|problem| &problem.detail))
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Context;
 use api_types::cluster::{BlockedNow, Cluster, ClusterAlert, FirewallMode, Host as ClusterHost, Summary};
 use api_types::compute::{
-    HostStorage, Overview, OverviewAnswer, Schedule, ScheduleKind, Service, ServiceState, Vps,
+    HostStorage, Overview, OverviewAnswer, Schedule, ScheduleKind, Service, ServiceState, Server,
 };
 use api_types::protection::{EnforcementMode, Feed, FirewallSettings, RuleMode};
 use api_types::{List, Time};
@@ -40,7 +40,7 @@ struct StatusResponses {
     settings: Received<FirewallSettings>,
     feeds: Vec<Feed>,
     /// `None`, like `jobs` and `storage`, if the caller may not see them.
-    servers: Option<Vec<Vps>>,
+    servers: Option<Vec<Server>>,
     jobs: Option<Vec<Schedule>>,
     storage: Option<Vec<HostStorage>>,
     alerts: Vec<ClusterAlert>,
@@ -228,9 +228,9 @@ impl StatusResponses {
             Some(servers) => servers,
         };
         let mut states: BTreeMap<String, usize> = BTreeMap::new();
-        servers.iter().for_each(|vps| *states.entry(vps.state.as_str().replace('_', " ")).or_default() += 1);
+        servers.iter().for_each(|server| *states.entry(server.state.as_str().replace('_', " ")).or_default() += 1);
         let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
-        let services = servers.iter().map(|vps| &vps.service);
+        let services = servers.iter().map(|server| &server.service);
         let serving = services.clone().filter(|service| service.state != ServiceState::Unknown);
         let sum = |value: fn(&Service) -> Option<u32>, one, many| {
             let counts = Vec::from_iter(services.clone().filter_map(value).map(u64::from));
@@ -251,7 +251,7 @@ impl StatusResponses {
             return "no job".to_owned();
         }
         let active = jobs.iter().filter(|job| job.enabled);
-        let covered = BTreeSet::from_iter(active.flat_map(|job| &job.vps).map(|vps| &vps.id));
+        let covered = BTreeSet::from_iter(active.flat_map(|job| &job.servers).map(|server| &server.id));
         let runs = jobs.iter().filter_map(|job| job.last_run.as_ref());
         let last = runs.max_by_key(|run| &run.started_at.0).map_or("no run yet".to_owned(), |run| {
             let state = plain(run.state.as_str()).replace('_', " ");

@@ -36,8 +36,8 @@ pub(super) struct File {
     #[serde(default)]
     pub(super) license: LicenseSection,
     /// The servers that this host runs.
-    #[serde(default)]
-    pub(super) vps: VpsSection,
+    #[serde(rename = "vps", default)]
+    pub(super) server: ServerSection,
     /// The timing of alerts. Give every host the same values.
     #[serde(default)]
     pub(super) alerts: AlertsSection,
@@ -249,7 +249,7 @@ pub(super) struct AlertsSection {
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct VpsSection {
+pub(super) struct ServerSection {
     /// The folder of the engine service, which also holds the pools that are files. The host's user
     /// must not own a folder above it. Without this key, it is `/var/lib/palisade-engines` for a
     /// data directory below `/var/lib/palisade`, and otherwise the data directory with `-engines`

@@ -97,12 +97,12 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         network_hints: context.network_hints(&file.sensor)?,
         firewall: context.firewall(&file.firewall)?,
         geo: context.geo(&file.geo)?,
-        engines: file.vps.engines.as_ref().map_or_else(
+        engines: file.server.engines.as_ref().map_or_else(
             || engines::Client::beside(&context.resolve(&file.host.data)).directory().to_owned(),
             |folder| context.resolve(folder),
         ),
-        lease_seconds: context.lease(file.vps.lease_seconds.as_ref())?,
-        long_lease_seconds: context.long_lease(file.vps.long_lease_seconds.as_ref())?,
+        lease_seconds: context.lease(file.server.lease_seconds.as_ref())?,
+        long_lease_seconds: context.long_lease(file.server.long_lease_seconds.as_ref())?,
         alert_delay: Duration::from_secs(file.alerts.patience_seconds.unwrap_or(300).into()),
         license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
         outside: Outside {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use engine_protocol::RunConfig;
-use log_format::event::{Nic, Problem, VpsSpec};
+use log_format::event::{Nic, Problem, ServerSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::problem::IoContext;
@@ -65,7 +65,7 @@ impl FormerCard {
             let Some(name) = words.next().filter(|name| is_usable(name)) else { continue };
             // A further interface with a name of the administrator's choice may be a tunnel.
             let is_card = cards.is_empty() || PHYSICAL.iter().any(|start| name.starts_with(start));
-            if is_card && cards.len() < VpsSpec::MAX_NICS && cards.iter().all(|card| card.name != name) {
+            if is_card && cards.len() < ServerSpec::MAX_NICS && cards.iter().all(|card| card.name != name) {
                 let addresses = words.filter_map(|word| word.parse().ok()).collect();
                 cards.push(Self { name: name.to_owned(), addresses });
             }

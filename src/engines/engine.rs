@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{Contents, GuestSetup, NicConfig, Password, RunConfig};
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem, Stop};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use crate::context::CallContext;
 use crate::network::netlink::Link;
@@ -26,7 +26,7 @@ pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(120);
 /// The folder and the name under which a virtual server is defined on this host.
 #[derive(Debug, Clone)]
 pub(crate) struct ServerDir {
-    pub(crate) vps: VpsId,
+    pub(crate) server: ServerId,
     /// Holds what the engine writes: configuration, PID file, sockets, logs.
     pub(crate) folder: PathBuf,
     /// The name for LXC or QEMU. It is unique on the machine, even if several engine services have
@@ -95,7 +95,7 @@ pub(crate) enum Pause {
 }
 
 /// Creates and starts one kind of virtual server: LXC containers or QEMU machines.
-pub(crate) trait VpsEngine: Send + Sync {
+pub(crate) trait ServerEngine: Send + Sync {
     /// The first program that this engine needs and that is not installed, if any.
     fn missing_prerequisite(&self) -> Option<MissingPrerequisite>;
 

@@ -2,7 +2,7 @@
 //! service apply them again without a request, for example after a reboot from inside.
 
 use engine_protocol::RunConfig;
-use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
+use log_format::event::{DEFAULT_PROCESSES, Problem, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::ServerDir;
@@ -32,15 +32,15 @@ impl Limits {
     /// The limits that a definition asks for, with the defaults, and without devices.
     pub(crate) fn of(definition: &RunConfig) -> Self {
         let RunConfig { options, memory_bytes, .. } = definition;
-        let megabytes = VpsOption::io_mbps(options).filter(|megabytes| **megabytes > 0);
+        let megabytes = ServerOption::io_mbps(options).filter(|megabytes| **megabytes > 0);
         Self {
             memory_bytes: *memory_bytes,
-            swap_bytes: VpsOption::swap_limit(options, *memory_bytes),
-            processes: match VpsOption::process_limit(options) {
+            swap_bytes: ServerOption::swap_limit(options, *memory_bytes),
+            processes: match ServerOption::process_limit(options) {
                 0 => DEFAULT_PROCESSES,
                 count => count.min(MAX_PROCESSES),
             },
-            disk_bytes: VpsOption::disk_bytes(options).copied().filter(|bytes| *bytes > 0),
+            disk_bytes: ServerOption::disk_bytes(options).copied().filter(|bytes| *bytes > 0),
             io_rate: megabytes.map(|megabytes| u64::from(*megabytes) * BYTES_IN_MEGABYTE),
             devices: Vec::new(),
         }

@@ -41,7 +41,7 @@ pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use crate::card_names::CardNames;
 use crate::context::CallContext;
-use crate::engine::{Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
+use crate::engine::{Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, ServerEngine};
 use crate::network::netlink::{self, Link};
 use crate::network::sip::private_link;
 use crate::network::{self, announcements, filter, ports};
@@ -63,7 +63,7 @@ struct Container {
     monitor: Process,
 }
 
-impl VpsEngine for Lxc {
+impl ServerEngine for Lxc {
     fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
         first_missing_program(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
     }
@@ -145,10 +145,10 @@ impl VpsEngine for Lxc {
     ) -> Result<(), Problem> {
         let container = Container::find(server_dir);
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
-            return store.snapshot(server_dir.vps, point, None, context);
+            return store.snapshot(server_dir.server, point, None, context);
         };
         // Several subvolumes show one moment only if nothing writes between their snapshots.
-        let volume = store.volume(server_dir.vps)?;
+        let volume = store.volume(server_dir.server)?;
         let may_go_on = !volume.as_deref().is_some_and(has_subvolumes);
         let listener = audio::AudioDetector::default();
         let has_call = || {
@@ -156,7 +156,7 @@ impl VpsEngine for Lxc {
                 && container.as_ref().and_then(Container::init).is_some_and(|init| listener.has_traffic(&init))
         };
         if has_call() {
-            return store.snapshot(server_dir.vps, point, None, context);
+            return store.snapshot(server_dir.server, point, None, context);
         }
         // Flush before the freeze: writing cached data takes most of a snapshot's time.
         if let Some(volume) = volume {
@@ -164,7 +164,7 @@ impl VpsEngine for Lxc {
         }
         // A call may have begun during the flush.
         let pause: Pause<'_> = &|instant| if has_call() { instant() } else { cgroups.while_frozen(instant) };
-        store.snapshot_paused(server_dir.vps, point, pause, context)
+        store.snapshot_paused(server_dir.server, point, pause, context)
     }
 
     /// LXC removes only the cards that it has made. One that was added later would answer for its
@@ -204,7 +204,7 @@ pub(crate) fn slow_down_monitor(server_dir: &ServerDir, is_slow: bool) {
     if let Some(Err(error)) = Container::find(server_dir)
         .and_then(|found| cgroup::limit_monitor(&found.monitor, is_slow.then_some(Cpus(2))))
     {
-        tracing::warn!(vps = %server_dir.vps, "cannot limit the rate of a container's output: {error}");
+        tracing::warn!("vps" = %server_dir.server, "cannot limit the rate of a container's output: {error}");
     }
 }
 

@@ -31,7 +31,7 @@ use std::net::IpAddr;
 
 use engine_protocol::NicConfig;
 use ipnet::IpNet;
-use log_format::event::{Mac, Problem, VpsSpec};
+use log_format::event::{Mac, Problem, ServerSpec};
 pub(crate) use plumbing::netlink;
 
 use crate::card_names::CardNames;
@@ -85,5 +85,5 @@ pub(crate) fn cards(names: &CardNames) -> Result<Vec<(String, Mac)>, Problem> {
     let mut cards: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(card).collect();
     cards.sort_by_key(|(number, _)| *number);
     let named = |(number, mac)| (names.name_of(number), mac);
-    Ok(cards.into_iter().take(VpsSpec::MAX_NICS).map(named).collect())
+    Ok(cards.into_iter().take(ServerSpec::MAX_NICS).map(named).collect())
 }

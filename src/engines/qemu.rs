@@ -43,7 +43,7 @@ use std::time::{Duration, Instant};
 use engine_protocol::audio::ResourcePressure;
 use engine_protocol::{Hardware, NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, VpsOption, VpsSpec};
+use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, ServerOption, ServerSpec};
 use log_format::ids::RecoveryPointId;
 use rustix::process::Pid;
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ use self::processor::Accelerator;
 use self::qmp::Qmp;
 use crate::context::CallContext;
 use crate::engine::{
-    Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
+    Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, ServerEngine,
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -85,14 +85,14 @@ struct Machine {
     process: Process,
 }
 
-impl VpsEngine for Qemu {
+impl ServerEngine for Qemu {
     fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
         first_missing_program(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
         let accelerator = Accelerator::of(definition)?;
-        VpsOption::cpu_model(&definition.options)
+        ServerOption::cpu_model(&definition.options)
             .map_or(Ok(()), |model| hardware::admit_model(*model, accelerator))?;
         uefi::admit(definition)?;
         // An installer has no other way to learn its address.
@@ -127,12 +127,12 @@ impl VpsEngine for Qemu {
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let volume = store.volume(server_dir.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
+        let volume = store.volume(server_dir.server)?.ok_or_else(|| missing("the machine has no volume"))?;
         // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(server_dir).inspect(|machine| machine.recover());
         identity::note(server_dir, &volume)?;
         let mut copy_disk = |request: &DiskCopyRequest<'_>| copy::disk(server_dir, &volume.join(DISK), request, context);
-        store.snapshot(server_dir.vps, point, Some(&mut copy_disk), context)
+        store.snapshot(server_dir.server, point, Some(&mut copy_disk), context)
     }
 
     fn clean_up(&self, server_dir: &ServerDir) {
@@ -223,7 +223,7 @@ fn run(command: &mut Command, server_dir: &ServerDir, volume: &Path, is_arriving
 
 /// The names of the tap interfaces for all network cards that a machine can have.
 fn taps(server_dir: &ServerDir) -> impl Iterator<Item = String> {
-    (0..VpsSpec::MAX_NICS).map(|card| ports::tap_name(&server_dir.name, card))
+    (0..ServerSpec::MAX_NICS).map(|card| ports::tap_name(&server_dir.name, card))
 }
 
 fn ports_among<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
@@ -277,7 +277,7 @@ fn add_devices(
         "-device",
         "virtio-rng-pci",
     ]);
-    if let Some(count) = VpsOption::cpus(&definition.options).and_then(|cpus| cpus.whole()) {
+    if let Some(count) = ServerOption::cpus(&definition.options).and_then(|cpus| cpus.whole()) {
         command.args(["-smp", &count.to_string()]);
     }
     let vhost = if build.devices.has_vhost { "on" } else { "off" };
@@ -529,7 +529,7 @@ impl Guest for Machine {
         let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
         serial::recover(self);
         if let Err(problem) = migration::recover(self).and(agent::thaw(self)) {
-            tracing::warn!(vps = %self.server_dir.vps, "cannot finish what an earlier service began: {problem}");
+            tracing::warn!("vps" = %self.server_dir.server, "cannot finish what an earlier service began: {problem}");
         }
     }
 }

@@ -73,7 +73,7 @@ use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use self::archives::Imports;
@@ -95,7 +95,7 @@ use self::shares::Shares;
 use self::shutdown::Shutdown;
 use self::usage::Meters;
 use self::liveness::PoolChecks;
-use crate::engine::{Guest, ServerDir, VpsEngine};
+use crate::engine::{Guest, ServerDir, ServerEngine};
 use crate::folder;
 use crate::lxc::Lxc;
 use crate::network::dhcp;
@@ -120,7 +120,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
 const NAT_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(60);
-const ENGINES: [(EngineKind, &dyn VpsEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
+const ENGINES: [(EngineKind, &dyn ServerEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
 
 /// When the service ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -289,7 +289,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     server_dirs.recover();
     let stop = |server_dir: &ServerDir| {
         let grace =
-            leases.as_ref().and_then(|leases| leases.grace(server_dir.vps)).unwrap_or(DEFAULT_GRACE_PERIOD);
+            leases.as_ref().and_then(|leases| leases.grace(server_dir.server)).unwrap_or(DEFAULT_GRACE_PERIOD);
         runs::remove_record(server_dir);
         let stopped = guest(server_dir).map(|guest| guest.stop(grace)).transpose();
         clean_up(server_dir);
@@ -339,7 +339,7 @@ impl Service {
             activity.connections <= self.sessions.sip_report_count()
                 && activity.last.elapsed() >= IDLE_TIMEOUT
         };
-        is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.server_dirs.of(vps)).is_some())
+        is_quiet && !self.leases.all().into_iter().any(|server| guest(&self.server_dirs.of(server)).is_some())
     }
 
     fn watch_networks(self: &Arc<Self>) {
@@ -375,16 +375,16 @@ impl ServerDirs {
         }
     }
 
-    fn of(&self, vps: VpsId) -> ServerDir {
-        let folder = self.directory.join(folder::SERVERS).join(vps.to_string());
-        ServerDir { vps, folder, name: format!("palisade-{}-{vps}", self.tag) }
+    fn of(&self, server: ServerId) -> ServerDir {
+        let folder = self.directory.join(folder::SERVERS).join(server.to_string());
+        ServerDir { server, folder, name: format!("palisade-{}-{server}", self.tag) }
     }
 
     fn all(&self) -> Vec<ServerDir> {
         let entries = fs::read_dir(self.directory.join(folder::SERVERS)).into_iter().flatten().flatten();
         let ids: BTreeSet<_> =
-            entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect();
-        ids.into_iter().map(|vps| self.of(vps)).collect()
+            entries.filter_map(|entry| ServerId::parse(entry.file_name().to_str()?)).collect();
+        ids.into_iter().map(|server| self.of(server)).collect()
     }
 
     /// Serves DHCP to the machines that run now.
@@ -398,7 +398,7 @@ impl ServerDirs {
         if qemu::hardware::is_recorded(server_dir)
             && let Err(problem) = self.serve_dhcp()
         {
-            tracing::warn!(vps = %server_dir.vps, "cannot serve DHCP: {problem}");
+            tracing::warn!("vps" = %server_dir.server, "cannot serve DHCP: {problem}");
         }
     }
 
@@ -412,13 +412,13 @@ impl ServerDirs {
             if test_boot::is_test_boot(&server_dir)
                 && let Err(problem) = guest.kill()
             {
-                tracing::warn!(vps = %server_dir.vps, "cannot end a trial: {problem}");
+                tracing::warn!("vps" = %server_dir.server, "cannot end a trial: {problem}");
             }
         }
     }
 }
 
-fn engine(kind: EngineKind) -> &'static dyn VpsEngine {
+fn engine(kind: EngineKind) -> &'static dyn ServerEngine {
     match kind {
         EngineKind::Lxc => &Lxc,
         EngineKind::Qemu => &Qemu,

@@ -28,7 +28,7 @@ use std::io::{BufRead, Write};
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use self::shares::Quota;
@@ -127,7 +127,7 @@ pub struct Snapshot {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StreamHeader {
     /// The virtual server that the snapshot belongs to.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// The snapshot that the stream carries.
     pub snapshot: Snapshot,
     /// The snapshot on which an incremental stream builds; `None`: the stream is a full one.
@@ -149,10 +149,10 @@ pub trait VolumeStore: Send + Sync {
     fn home(&self) -> PathBuf;
 
     /// The servers and images of which the pool may have a volume or a snapshot.
-    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem>;
+    fn servers(&self) -> Result<BTreeSet<ServerId>, Problem>;
 
     /// When a snapshot was taken in this pool, or arrived in it.
-    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem>;
+    fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem>;
 
     /// The pool's total and free space.
     fn capacity(&self) -> Result<Capacity, Problem>;
@@ -163,59 +163,59 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// The quotas of those of these servers that have a volume; none if the store has no quotas.
-    fn quotas(&self, _servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
+    fn quotas(&self, _servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
         Ok(Vec::new())
     }
 
     /// Limits a volume that [`Self::quotas`] has returned, to no less than it uses. No snapshot or
     /// copy of the volume keeps the limit.
-    fn set_quota(&self, _vps: VpsId, _bytes: u64) -> Result<(), Problem> {
+    fn set_quota(&self, _server: ServerId, _bytes: u64) -> Result<(), Problem> {
         Err(invalid("this kind of pool has no quotas"))
     }
 
     /// The mounted folder of the server's finished volume, if there is one.
-    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem>;
+    fn volume(&self, server: ServerId) -> Result<Option<PathBuf>, Problem>;
 
     /// Begins a draft volume, replacing an earlier draft, and returns the folder to fill: an empty
     /// one, or a writable copy of a snapshot. Fails if a finished volume exists. A snapshot's
     /// contents may come from another host, so follow no link in the folder.
     fn draft(
         &self,
-        vps: VpsId,
-        from: Option<(VpsId, RecoveryPointId)>,
+        server: ServerId,
+        from: Option<(ServerId, RecoveryPointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem>;
 
     /// Syncs the draft to disk and makes it the volume. Returns the folder, which may have changed.
-    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem>;
+    fn finish(&self, server: ServerId) -> Result<PathBuf, Problem>;
 
     /// Like [`Self::draft`] from the snapshot of an unpacked image, whose data the draft shares.
     fn draft_from_image(
         &self,
-        vps: VpsId,
-        image: (VpsId, RecoveryPointId),
+        server: ServerId,
+        image: (ServerId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
-        self.draft(vps, Some(image), context)
+        self.draft(server, Some(image), context)
     }
 
     /// Like [`Self::finish`] for a draft from an image. It does not wait until the data of the
     /// pool's other volumes is on the disk.
-    fn finish_from_image(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        self.finish(vps)
+    fn finish_from_image(&self, server: ServerId) -> Result<PathBuf, Problem> {
+        self.finish(server)
     }
 
     /// Waits until the space of removed volumes and snapshots is free, or the call is cancelled.
     fn await_freed_space(&self, _context: &CallContext) {}
 
     /// Removes the volume and the draft. The snapshots stay.
-    fn wipe(&self, vps: VpsId) -> Result<(), Problem>;
+    fn wipe(&self, server: ServerId) -> Result<(), Problem>;
 
     /// Takes a snapshot of the volume, unless the snapshot exists. `copy` copies the disk of a
     /// machine, and only the store `qcow2` uses it.
     fn snapshot(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         copy: Option<CopyDisk<'_>>,
         context: &CallContext,
@@ -224,39 +224,39 @@ pub trait VolumeStore: Send + Sync {
     /// Takes a snapshot of a running container, and pauses it no longer than necessary.
     fn snapshot_paused(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        pause(&mut || self.snapshot(vps, point, None, context))
+        pause(&mut || self.snapshot(server, point, None, context))
     }
 
     /// Whether a volume still has the data of one of its snapshots; `false` if the store cannot
     /// tell. Writes since the first question of the same `round` may be missed.
-    fn is_unchanged(&self, _vps: VpsId, _point: RecoveryPointId, _round: Timestamp) -> Result<bool, Problem> {
+    fn is_unchanged(&self, _server: ServerId, _point: RecoveryPointId, _round: Timestamp) -> Result<bool, Problem> {
         Ok(false)
     }
 
     /// Calls `read` with a snapshot's files, without copying them. Other calls for the same server
     /// may wait meanwhile, so `read` must be quick.
-    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem>;
+    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem>;
 
     /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
-    fn drop_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.inbox().close(vps, point)?;
-        self.remove_snapshot(vps, point).inspect(|()| manifests::remove(&self.home(), vps, Some(point)))
+    fn drop_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+        self.inbox().close(server, point)?;
+        self.remove_snapshot(server, point).inspect(|()| manifests::remove(&self.home(), server, Some(point)))
     }
 
     /// The disk space that the volume uses. Counting may take long on a busy disk.
-    fn size(&self, vps: VpsId, context: &CallContext) -> Result<VolumeSize, Problem>;
+    fn size(&self, server: ServerId, context: &CallContext) -> Result<VolumeSize, Problem>;
 
     /// The snapshots of a virtual server, in the order in which they were added to the pool.
-    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
+    fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem>;
 
     /// The snapshots that can be the base of an incremental stream of `point`, the best first.
-    fn bases(&self, vps: VpsId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
-        let all = self.snapshots(vps)?;
+    fn bases(&self, server: ServerId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
+        let all = self.snapshots(server)?;
         let older = all.iter().take_while(|other| other.point != point).count();
         Ok(all.iter().take(older).rev().chain(all.iter().skip(older + 1)).copied().collect())
     }
@@ -271,7 +271,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// Why a snapshot had to read all data of its volume, and not only the changes.
-    fn full_read_reason(&self, _vps: VpsId, _point: RecoveryPointId) -> Option<String> {
+    fn full_read_reason(&self, _server: ServerId, _point: RecoveryPointId) -> Option<String> {
         None
     }
 
@@ -288,7 +288,7 @@ pub trait VolumeStore: Send + Sync {
     ) -> Result<(), Problem>;
 
     /// Deletes a snapshot's data: the store-specific part of [`Self::drop_snapshot`].
-    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem>;
+    fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem>;
 
     /// Removes what killed transfers left, and snapshots whose removal had to wait.
     fn sweep(&self) -> Result<(), Problem>;

@@ -105,8 +105,8 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_jobs_and_epochs() {
     let before = jobs(&model);
     assert_eq!(before, FORMAT_6_JOBS);
 
-    let (vps, job) = (model.compute().servers().next().unwrap().clone(), JobId::new([7; 16]));
-    let work = JobKind::Move { to: PoolRef { host: HostId::new(2), ..vps.place.clone() } };
+    let (server, job) = (model.compute().servers().next().unwrap().clone(), JobId::new([7; 16]));
+    let work = JobKind::Move { to: PoolRef { host: HostId::new(2), ..server.place.clone() } };
     let steps = vec![Step::Snapshot, Step::Send, Step::Try, Step::Stop, Step::LastSnapshot];
     let mut fold = |event: Event| {
         let entry = last.as_mut().unwrap();
@@ -114,16 +114,16 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_jobs_and_epochs() {
         (entry.events[0].event, entry.command) =
             (event, CommandId::new([model.applied().get().to_le_bytes()[0]; 16]));
         model.evolve(model.applied().next(), entry);
-        (model.compute().job(job).unwrap().step(), model.compute().vps(vps.id).unwrap().epoch)
+        (model.compute().job(job).unwrap().step(), model.compute().server(server.id).unwrap().epoch)
     };
     fold(
-        JobStarted { job, subject: Some(vps.subject()), at: vps.place.clone(), work, by: Actor::System }
+        JobStarted { job, subject: Some(server.subject()), at: server.place.clone(), work, by: Actor::System }
             .into(),
     );
     fold(JobPlanned { job, steps: steps.clone(), cause: None }.into());
     let due =
         steps[..3].iter().map(|step| fold(JobStepDone { job, step: *step, output: Output::Done }.into()));
-    let expected = [(Step::Send, vps.epoch), (Step::Try, vps.epoch), (Step::Stop, vps.epoch.next())];
+    let expected = [(Step::Send, server.epoch), (Step::Try, server.epoch), (Step::Stop, server.epoch.next())];
     assert_eq!(due.collect::<Vec<_>>(), expected.map(|(step, epoch)| (Some(step), epoch)));
     assert_eq!(jobs(&model)[1..], before);
 }

@@ -2,9 +2,9 @@
 
 use api_types::Time;
 use api_types::cluster::{AffectedServer, AlertSubject, ClusterAlert, HostName};
-use api_types::compute::VpsName;
+use api_types::compute::ServerName;
 use log_format::event::{self, Privilege, Severity, SubjectKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use projections::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
 use projections::decide::Rights;
@@ -35,7 +35,7 @@ pub(crate) fn for_reader(
         },
         partition: own.map(|server| server.partition.clone()),
         host,
-        servers: servers.map(|server| VpsName::new(server.id, &server.name)).collect(),
+        servers: servers.map(|server| ServerName::new(server.id, &server.name)).collect(),
         since: (alert.since != Timestamp::ZERO).then(|| alert.since.into()),
         ended_at: ended_at.map(Time::from),
         text: escape_for_display(&log_format::readers::without_secrets(&sentence(alert, &sees))),
@@ -61,7 +61,7 @@ impl ComputeView<'_> {
             rights.reaches(partition)
                 && ended_at.is_none_or(|end| self.views.accounts.partition_since(partition) <= end)
         };
-        rights.has(Privilege::VpsRead) && (rights.reaches_all() || is_own())
+        rights.has(Privilege::ServerRead) && (rights.reaches_all() || is_own())
     }
 
     /// A customer sees the alerts about his servers, and the critical ones that concern them, such
@@ -89,7 +89,7 @@ impl ComputeView<'_> {
         alert: &event::Alert,
         ended_at: Option<Timestamp>,
         rights: &Rights,
-        is_asked: impl Fn(VpsId) -> bool,
+        is_asked: impl Fn(ServerId) -> bool,
     ) -> ClusterAlert {
         let sees = |partition: &str| self.sees_servers_of(partition, ended_at, rights);
         let until = self.views.mail.alerts.silenced_until(&alert.id, self.now).filter(|_| ended_at.is_none());
@@ -110,7 +110,7 @@ impl ComputeView<'_> {
         ClusterAlert {
             silenced_until: until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),
-            servers: listed.servers.iter().map(|own| VpsName::new(own.id, &own.name)).collect(),
+            servers: listed.servers.iter().map(|own| ServerName::new(own.id, &own.name)).collect(),
             affected: rows.iter().map(|row| self.affected_server(row)).collect(),
             dismissible: is_recorded && AlertKind::of(alert).is_some_and(AlertKind::is_dismissible),
             ..shown
@@ -119,7 +119,7 @@ impl ComputeView<'_> {
 
     fn affected_server(self, row: &Affected<'_>) -> AffectedServer {
         AffectedServer {
-            server: VpsName::new(row.server.id, &row.server.name),
+            server: ServerName::new(row.server.id, &row.server.name),
             partition: row.server.partition.clone(),
             partition_display_name: self.display_name(&row.server.partition),
             fate: row.outcome.map(|outcome| outcome.name().into()),

@@ -26,7 +26,7 @@ mod tests;
 mod ties;
 mod tolls;
 mod usage;
-mod vps;
+mod server;
 
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
@@ -39,11 +39,11 @@ pub(crate) use self::customer::{
 
 pub(crate) use self::health::{ServerRow, health_of_rows};
 pub(crate) use self::network::lost_reachability;
-pub(crate) use self::ports::{protocol_of_visit, vps_ports};
+pub(crate) use self::ports::{protocol_of_visit, server_ports};
 pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
-pub(crate) use self::task::{transfer_rate, vps_created};
-pub(crate) use self::test_call::{test_call, vps_test_calls};
+pub(crate) use self::task::{transfer_rate, server_created};
+pub(crate) use self::test_call::{test_call, server_test_calls};
 pub(crate) use self::usage::with_rows;
 
 use std::ops::Deref;
@@ -98,10 +98,10 @@ impl<'a> ComputeView<'a> {
     }
 }
 
-fn vps_problem(problem: &event::Problem) -> VpsProblem {
+fn server_problem(problem: &event::Problem) -> ServerProblem {
     let detail = escape_for_display(&problem.detail);
     let cause = FailureSentence::recognise(&detail).map(cause);
-    VpsProblem { code: problem.code.name().into(), brief: without_shell_advice(&detail), detail, cause }
+    ServerProblem { code: problem.code.name().into(), brief: without_shell_advice(&detail), detail, cause }
 }
 
 fn cause<C: From<&'static str>>(Recognised { code, name, error }: Recognised<'_>) -> Cause<C> {

@@ -40,6 +40,6 @@ impl EndpointLabel {
     }
 }
 
-pub(crate) fn own_server(address: IpAddr, vps: &decide::Vps) -> OwnServer {
-    OwnServer { name: shown(&Text::new(vps.profile.name.as_bytes())), address: address.to_string() }
+pub(crate) fn own_server(address: IpAddr, server: &decide::Server) -> OwnServer {
+    OwnServer { name: shown(&Text::new(server.profile.name.as_bytes())), address: address.to_string() }
 }

@@ -39,7 +39,7 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
     use EntrySubjectKind as K;
     let (kind, id, name) = match subject {
         EventSubject::Server(id, name) => {
-            let present = || views.compute.vps(id).map(|vps| vps.profile.name.as_str());
+            let present = || views.compute.server(id).map(|server| server.profile.name.as_str());
             (K::Server, id.to_string(), name.or_else(present).map(escape_for_display))
         }
         EventSubject::Customer(name) => {

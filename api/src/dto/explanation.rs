@@ -92,7 +92,7 @@ pub(crate) fn explanation(
         victims: explanation.victims.iter().map(ToString::to_string).collect(),
         notes: explanation.notes.iter().map(|row| note(row, around.view)).collect(),
         notes_total: explanation.notes_total,
-        server: explanation.server.map(|vps| own_server(explanation.address, vps)),
+        server: explanation.server.map(|server| own_server(explanation.address, server)),
         system_name: EndpointLabel::new(explanation.system).name,
         standing: known_source_rows.map(|row| known_sources(row, &views.endpoints)).collect(),
         standing_total: explanation.known_sources.len(),

@@ -1,7 +1,7 @@
 //! The metrics of this host's servers and of its machine. An unknown value has no series.
 
 use api_types::compute::{
-    HostLoad, QualityPoint, ServerState, Service, ServiceState, TrunkState, VpsFigures,
+    HostLoad, QualityPoint, ServerState, Service, ServiceState, TrunkState, ServerFigures,
 };
 use log_format::time::Timestamp;
 
@@ -17,7 +17,7 @@ struct ServerMetrics<'a> {
     is_wanted: bool,
     memory_limit: u64,
     health: Option<&'a ServerHealth>,
-    metrics: Option<&'a VpsFigures>,
+    metrics: Option<&'a ServerFigures>,
     /// The ages in seconds of its newest copy and its newest backup.
     copy_age: Option<u64>,
     backup_age: Option<u64>,
@@ -113,22 +113,22 @@ pub(super) fn exposition(app: &App) -> String {
     let (health, views) = ([(this, app.ports.health.own_report())], reads.views());
     let shown = ComputeView { health: &health, ..ComputeView::new(&views, now) };
     let age = |taken_at: Timestamp| now.since(taken_at).as_secs();
-    let own = Vec::from_iter(views.compute.servers().filter(|vps| vps.place.host == this).map(|vps| {
-        let [name, partition] = [&vps.profile.name, &vps.profile.partition].map(|label| escaped(label));
-        let copy = shown.recovery_status(vps).filter(|copy| copy.age_seconds.is_some());
+    let own = Vec::from_iter(views.compute.servers().filter(|server| server.place.host == this).map(|server| {
+        let [name, partition] = [&server.profile.name, &server.profile.partition].map(|label| escaped(label));
+        let copy = shown.recovery_status(server).filter(|copy| copy.age_seconds.is_some());
         let month = views.compute.usage().month_at(now);
-        let down = views.compute.downtime(month, (&vps.profile.partition, vps.id), now);
-        let all = views.compute.usage().part_in(month, vps.created_at, now);
+        let down = views.compute.downtime(month, (&server.profile.partition, server.id), now);
+        let all = views.compute.usage().part_in(month, server.created_at, now);
         ServerMetrics {
             month: (down, all.saturating_sub(down.unplanned + down.planned + down.stopped + down.unknown)),
             labels: format!(r#"server="{name}",partition="{partition}""#),
-            state: shown.true_state(vps),
-            is_wanted: vps.is_on,
-            memory_limit: vps.profile.memory_bytes,
-            health: shown.health_of(vps).filter(|_| vps.is_on),
-            metrics: latest.servers.get(&vps.id),
+            state: shown.true_state(server),
+            is_wanted: server.is_on,
+            memory_limit: server.profile.memory_bytes,
+            health: shown.health_of(server).filter(|_| server.is_on),
+            metrics: latest.servers.get(&server.id),
             copy_age: copy.as_ref().and_then(|copy| copy.age_seconds),
-            backup_age: shown.backups(vps).next_back().map(|newest| age(newest.taken_at)),
+            backup_age: shown.backups(server).next_back().map(|newest| age(newest.taken_at)),
             is_copy_late: copy.map(|copy| copy.late),
         }
     }));

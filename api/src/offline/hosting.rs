@@ -24,7 +24,7 @@ pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<ser
     let (shown, rights) = (ComputeView { is_past: true, ..ComputeView::new(views, now) }, Rights::all());
     let (compute, accounts) = (&views.compute, &views.accounts);
     Some(match name {
-        "servers" => list(compute.servers().map(|vps| shown.vps(vps))),
+        "servers" => list(compute.servers().map(|server| shown.server(server))),
         "tasks" => list(compute.jobs().map(|job| shown.task(job))),
         "jobs" => list(compute.plans().map(|plan| shown.schedule(plan, &rights))),
         "runs" => list(compute.plans().flat_map(|plan| {

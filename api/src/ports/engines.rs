@@ -7,7 +7,7 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{PortVisits, Progress, Space, Usage};
 use futures_util::future::BoxFuture;
 use log_format::event::{Mac, Problem, Rate, TestCall};
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use tokio::sync::mpsc;
 
 /// The purpose for which root's password of a new virtual server is sealed.
@@ -42,14 +42,14 @@ pub trait Engines: super::Remotes {
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>>;
 
     /// What a virtual server uses on its host.
-    fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>>;
+    fn usage(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<Usage>>;
 
     /// Who has reached the ports of a server on its host; `None` if that is unknown.
-    fn port_visits(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<PortVisits>>;
+    fn port_visits(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<PortVisits>>;
 
     /// Has a server's host call its echo, which takes up to half a minute. An error means that no
     /// call was made.
-    fn test_call(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Result<TestCall, Problem>>;
+    fn test_call(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>>;
 
     /// Has a host write down what its service can do now, for example after an installation.
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use engine_protocol::Connection;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 pub use projections::alerts::ServerCondition;
 use projections::decide::RecordedSystem;
 use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{
-    CallFilter, CallGap, CallRecord, PhoneList, QualitySeries, Service, TracedMessage, VpsEndings,
+    CallFilter, CallGap, CallRecord, PhoneList, QualitySeries, Service, TracedMessage, ServerEndings,
 };
 
 /// What one host has seen at its last look. Hosts of other versions read it as JSON.
@@ -37,7 +37,7 @@ pub struct ServerHealth {
     /// Its phones, calls and trunks.
     pub service: Service,
     /// Its ends that were not asked for.
-    pub endings: Option<VpsEndings>,
+    pub endings: Option<ServerEndings>,
     /// Whether its port shows it on the network.
     #[serde(default)]
     pub connection: Option<Connection>,
@@ -50,7 +50,7 @@ pub struct ServerHealth {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneQuery {
     /// Those of these servers of the host.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
     /// Those of these named telephone systems.
     pub systems: Vec<IpNet>,
     /// Only those with this address, or with this text in their account.

@@ -3,7 +3,7 @@
 use engine_protocol::{StoredServer, RepositoryAccess};
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, PoolRef, Problem, Rate, Sealed};
-use log_format::ids::{ClusterId, HostId, PairingId, RecoveryPointId, VpsId};
+use log_format::ids::{ClusterId, HostId, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::Pairing;
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,8 @@ pub struct SiteInventory {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PointAtSite {
     /// The server, by its id in this cluster.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The server's name when the point was taken.
     pub name: String,
     /// The recovery point.

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::plan::meter::OpenDays;
 use projections::readiness::HostMemory;
 use serde::{Deserialize, Serialize};
 
-use crate::dto::compute::{HostLoad, VpsFigures};
+use crate::dto::compute::{HostLoad, ServerFigures};
 
 /// The resolution of a history.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +38,7 @@ pub struct LatestMetrics {
     /// Its machine, without processes.
     pub host: HostLoad,
     /// Its own servers.
-    pub servers: BTreeMap<VpsId, VpsFigures>,
+    pub servers: BTreeMap<ServerId, ServerFigures>,
 }
 
 /// Asks the cluster's hosts. The implementation limits the time.
@@ -47,10 +47,10 @@ pub trait ResourceMetrics: Send + Sync + 'static {
     fn latest(&self) -> Arc<LatestMetrics>;
 
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
-    fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;
+    fn history(&self, host: HostId, server: ServerId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
     /// The same of the host itself.
-    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;
+    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
     /// A host's load without its processes, for which it need not take a sample; `None` if it does
     /// not answer.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api_types::cluster::PutSilence;
 use http::StatusCode;
 use log_format::event::{Alert, AlertDismissed, AlertSilenced, Privilege, SubjectKind};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::alerts::{self, AlertKind};
 use projections::decide::{CommandBody, Refused, Rights, quoted};
 use projections::read::ReadModels;
@@ -14,7 +14,7 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::compute::readiness::as_parameter;
-use super::compute::{find_host, find_vps};
+use super::compute::{find_host, find_server};
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
@@ -44,7 +44,8 @@ struct Query {
     ended: bool,
     kind: String,
     host: String,
-    vps: String,
+    #[serde(rename = "vps")]
+    server: String,
     page: Option<usize>,
     per: Option<usize>,
 }
@@ -56,9 +57,9 @@ pub(super) fn check_kind(parameter: &str, kind: &str) -> Result<(), ApiError> {
 }
 
 /// The host of each server that the caller has named and may see; `None`: he has named none.
-fn named_servers(views: &ReadModels, rights: &Rights, typed: &str) -> Option<BTreeMap<VpsId, HostId>> {
-    let own = typed.split(',').filter_map(|name| views.compute.vps(find_vps(views, rights, name).ok()?));
-    (!typed.is_empty()).then(|| own.map(|vps| (vps.id, vps.place.host)).collect())
+fn named_servers(views: &ReadModels, rights: &Rights, typed: &str) -> Option<BTreeMap<ServerId, HostId>> {
+    let own = typed.split(',').filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
+    (!typed.is_empty()).then(|| own.map(|server| (server.id, server.place.host)).collect())
 }
 
 /// Whether an alert is about this host or one of its pools.
@@ -68,9 +69,9 @@ fn is_about(alert: &Alert, host: HostId) -> bool {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { all, ended, kind, host, vps, page, per } = call.query()?;
+    let Query { all, ended, kind, host, server, page, per } = call.query()?;
     let (page, rights) = (page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?, call.rights()?);
-    if vps.split(',').nth(page::MOST_PER_PAGE).is_some() {
+    if server.split(',').nth(page::MOST_PER_PAGE).is_some() {
         return Err(ApiError::invalid_parameter(
             "vps",
             format!("name at most {} servers", page::MOST_PER_PAGE),
@@ -81,7 +82,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         (!host.is_empty()).then(|| find_host(&call.app, "host", &host)).transpose().map_err(as_parameter)?;
     let (cluster, background_tasks, now) = (context.cluster(), call.app.ports.reads.background_tasks(), context.now());
     context.json(&context.view(|views| {
-        let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &vps));
+        let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &server));
         let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
         let is_narrow = servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {

@@ -44,17 +44,17 @@ pub(super) mod tasks;
 pub(super) mod test_call;
 pub(super) mod usage;
 mod user_data;
-pub(super) mod vps;
+pub(super) mod server;
 mod websocket;
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
-use api_types::compute::VpsTaskStarted;
+use api_types::compute::StartedTask;
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::ids::{HostId, JobId, LogIndex, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, JobId, LogIndex, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
 
@@ -95,10 +95,10 @@ fn paginate<T, K: std::hash::Hash>(
 }
 
 /// Finds a virtual server by id or name, within the partitions that the caller may access.
-pub(super) fn find_vps(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
-    let vps = VpsId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.vps(id));
-    let vps = vps.filter(|vps| rights.reaches(&vps.profile.partition));
-    Ok(vps.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
+pub(super) fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
+    let server = ServerId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.server(id));
+    let server = server.filter(|server| rights.reaches(&server.profile.partition));
+    Ok(server.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
 }
 
 /// Finds the only id in `all` that starts with `typed`. An ambiguous prefix counts as not found.
@@ -120,10 +120,10 @@ fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<Recove
 
 /// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
 /// first digits of its id.
-fn find_point_of(views: &ReadModels, vps: VpsId, typed: &str) -> Result<RecoveryPointId, ApiError> {
+fn find_point_of(views: &ReadModels, server: ServerId, typed: &str) -> Result<RecoveryPointId, ApiError> {
     let by_id =
-        || find_by_prefix("snapshot", views.compute.points_of(vps).iter().map(|point| point.id), typed);
-    views.compute.labelled(vps, typed).map_or_else(by_id, |point| Ok(point.id))
+        || find_by_prefix("snapshot", views.compute.points_of(server).iter().map(|point| point.id), typed);
+    views.compute.labelled(server, typed).map_or_else(by_id, |point| Ok(point.id))
 }
 
 /// Finds a host of the cluster by name or id.
@@ -189,9 +189,9 @@ impl Call {
     }
 
     /// Finds the virtual server named in the URL path, after catching up with the cluster's log.
-    async fn vps(&mut self) -> Result<VpsId, ApiError> {
+    async fn server(&mut self) -> Result<ServerId, ApiError> {
         self.catch_up_with_log().await;
-        find_vps(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))
+        find_server(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))
     }
 
     /// Submits a command that starts no task, and responds with its log index.
@@ -216,30 +216,30 @@ impl Call {
     }
 
     /// Submits a command, and returns the ids of the task that it has started and of its server.
-    async fn start_task(self, command: ComputeCommand) -> Result<VpsTaskStarted, ApiError> {
+    async fn start_task(self, command: ComputeCommand) -> Result<StartedTask, ApiError> {
         let (write, app, within) = (self.write()?, std::sync::Arc::clone(&self.app), self.wait());
         let started = start_task(&app, &write, command).await?;
         Ok(await_task(&app, started, within).await)
     }
 
     /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
-    async fn submit_power(self, vps: VpsId, command: ComputeCommand) -> Result<Response, ApiError> {
+    async fn submit_power(self, server: ServerId, command: ComputeCommand) -> Result<Response, ApiError> {
         let (app, within) = (std::sync::Arc::clone(&self.app), self.wait());
         let index = self.submit(CommandBody::compute(command)).await?;
-        let is_done = |views: &ReadModels| views.compute.vps(vps).is_none_or(|vps| is_settled(views, vps));
+        let is_done = |views: &ReadModels| views.compute.server(server).is_none_or(|server| is_settled(views, server));
         super::waiting::until(&app, within, is_done).await;
         respond::written(StatusCode::OK, index)
     }
 }
 
 /// Whether a server has reached the state that it was last told to have, or has failed to.
-fn is_settled(views: &ReadModels, vps: &projections::decide::Vps) -> bool {
-    use projections::decide::VpsState::{Failed, Running, Stopped};
-    matches!(views.compute.state_of(vps), Running | Stopped | Failed)
+fn is_settled(views: &ReadModels, server: &projections::decide::Server) -> bool {
+    use projections::decide::ServerPhase::{Failed, Running, Stopped};
+    matches!(views.compute.state_of(server), Running | Stopped | Failed)
 }
 
 /// The answer to a request that has started a task, with that task as its `Location`.
-fn accepted(started: &VpsTaskStarted, body: &impl serde::Serialize) -> Result<Response, ApiError> {
+fn accepted(started: &StartedTask, body: &impl serde::Serialize) -> Result<Response, ApiError> {
     let mut response = respond::json(StatusCode::ACCEPTED, body)?;
     let location = started.task.as_ref().and_then(|task| format!("/api/v1/vps-tasks/{task}").parse().ok());
     response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
@@ -248,12 +248,12 @@ fn accepted(started: &VpsTaskStarted, body: &impl serde::Serialize) -> Result<Re
 
 /// Waits until a task has ended and its server is in its wanted state, and says how the task
 /// stands.
-async fn await_task(app: &App, started: VpsTaskStarted, within: std::time::Duration) -> VpsTaskStarted {
+async fn await_task(app: &App, started: StartedTask, within: std::time::Duration) -> StartedTask {
     let Some(id) = started.task.as_deref().and_then(JobId::parse) else { return started };
     super::waiting::until(app, within, |views| is_task_done(views, id)).await;
     let views = app.ports.reads.views();
     let task = views.compute.job(id).map(|job| ComputeView::new(&views, views.last_accepted_at()).task(job));
-    VpsTaskStarted {
+    StartedTask {
         state: task.as_ref().map(|task| task.state.clone()),
         problem: task.and_then(|task| task.problem),
         ..started
@@ -263,7 +263,7 @@ async fn await_task(app: &App, started: VpsTaskStarted, within: std::time::Durat
 fn is_task_done(views: &ReadModels, id: JobId) -> bool {
     views.compute.job(id).is_none_or(|job| match &job.end {
         Some((_, log_format::event::JobOutcome::Completed)) if job.work.target().is_none() => {
-            job.vps().and_then(|vps| views.compute.vps(vps)).is_none_or(|vps| is_settled(views, vps))
+            job.server().and_then(|server| views.compute.server(server)).is_none_or(|server| is_settled(views, server))
         }
         end => end.is_some(),
     })
@@ -273,24 +273,24 @@ async fn start_task(
     app: &App,
     write: &IdempotentWrite,
     command: ComputeCommand,
-) -> Result<VpsTaskStarted, ApiError> {
+) -> Result<StartedTask, ApiError> {
     request_missing_bridge_reports(app).await;
     let index = probes::submit(app, write, CommandBody::compute(command)).await?;
     Ok(task_started_by(app, write, index))
 }
 
 /// The task that a write has started in this entry.
-fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> VpsTaskStarted {
+fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
     let views = app.ports.reads.views();
     let job = views.compute.jobs().find(|job| job.command == write.id);
-    let (task, vps) = (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
+    let (task, server) = (job.map(|job| job.id.to_string()), job.and_then(Job::server).map(|id| id.to_string()));
     let is_new = |job: &&Job| {
         matches!(job.work, log_format::event::JobKind::Restore { .. } | log_format::event::JobKind::Import)
     };
     let lost = job
         .filter(is_new)
-        .and_then(|job| crate::dto::compute::lost_reachability(views.compute.vps(job.vps()?)?));
-    VpsTaskStarted { log_index: index.get(), task, vps, lost, ..VpsTaskStarted::default() }
+        .and_then(|job| crate::dto::compute::lost_reachability(views.compute.server(job.server()?)?));
+    StartedTask { log_index: index.get(), task, server, lost, ..StartedTask::default() }
 }
 
 /// A bridge that the log calls missing may have been set up a moment ago.

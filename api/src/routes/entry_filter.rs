@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ipnet::IpNet;
 use log_format::event::Kind;
-use log_format::ids::{CommandId, HostId, JobId, VpsId};
+use log_format::ids::{CommandId, HostId, JobId, ServerId};
 use projections::decide::{Refused, Rights, SYSTEM, quoted, short_name};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::WantedSubject;
@@ -83,8 +83,8 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
     let compute = &views.compute;
     match kind {
         "server" => {
-            let vps = VpsId::parse(name).map_or_else(|| compute.named(name), |id| compute.vps(id));
-            vps.filter(|vps| rights.reaches(&vps.profile.partition)).map(|vps| WantedSubject::Server(vps.id))
+            let server = ServerId::parse(name).map_or_else(|| compute.named(name), |id| compute.server(id));
+            server.filter(|server| rights.reaches(&server.profile.partition)).map(|server| WantedSubject::Server(server.id))
         }
         "customer" => Some(short_name(name))
             .filter(|name| views.accounts.has_partition(name) && rights.reaches(name))

@@ -11,7 +11,7 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
-use projections::decide::{KnownSourceState, RetentionChange, Vps, VpsState};
+use projections::decide::{KnownSourceState, RetentionChange, Server, ServerPhase};
 use projections::read::ReadModels;
 
 use crate::dto::compute::protocol_of_visit;
@@ -83,15 +83,15 @@ pub(super) fn of_dropping_at(
 
 /// What a customer's suspension would do to the phones of his servers.
 pub(super) fn of_suspension(views: &ReadModels, partition: &str, now: Timestamp) -> Option<String> {
-    let servers: BTreeMap<IpAddr, &Vps> = views
+    let servers: BTreeMap<IpAddr, &Server> = views
         .compute
         .servers_with_address()
-        .filter(|(_, vps)| vps.is_on && vps.profile.partition == partition)
+        .filter(|(_, server)| server.is_on && server.profile.partition == partition)
         .collect();
     let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
     for pair in views.known_sources.pairs(now).filter(|pair| 0 < pair.accounts) {
-        if let Some(vps) = servers.get(&pair.system) {
-            by_server.entry(vps.profile.name.as_str()).or_default().push(pair);
+        if let Some(server) = servers.get(&pair.system) {
+            by_server.entry(server.profile.name.as_str()).or_default().push(pair);
         }
     }
     let named = Vec::from_iter(by_server.iter().map(|(name, pairs)| format!("{} of {name}", phones(pairs))));
@@ -105,15 +105,15 @@ pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timest
         ranges.iter().any(|range| (range.first..=range.last).contains(&port))
     };
     let mut named = Vec::new();
-    for vps in views.compute.servers() {
-        let port = match views.compute.required_check(vps) {
+    for server in views.compute.servers() {
+        let port = match views.compute.required_check(server) {
             Some(HealthCheckSetting::Sip(port)) => Some(port),
             Some(HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_)) | None => {
-                views.compute.sip_port(vps.id)
+                views.compute.sip_port(server.id)
             }
         };
         if let Some(port) = port.filter(|port| has(current, *port) && !has(wanted, *port)) {
-            named.push(format!("{} on port {port}", vps.profile.name));
+            named.push(format!("{} on port {port}", server.profile.name));
         }
     }
     // The log has no port of other systems, but their phones were seen on one of the present ports.
@@ -128,22 +128,22 @@ pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timest
 /// What these rules would do to those that a server has answered at its ports.
 pub(super) fn of_closed_ports(
     views: &ReadModels,
-    vps: &Vps,
+    server: &Server,
     wanted: &InboundPorts,
     seen: Option<&PortVisits>,
     now: Timestamp,
 ) -> Option<String> {
-    let present = vps.profile.ports();
+    let present = server.profile.ports();
     let Some(seen) = seen else {
-        let may_have_users = views.compute.state_of(vps) == VpsState::Running && !vps.profile.nics.is_empty();
-        let unknown = format!("close ports of {} whose users are unknown at the moment", vps.profile.name);
+        let may_have_users = views.compute.state_of(server) == ServerPhase::Running && !server.profile.nics.is_empty();
+        let unknown = format!("close ports of {} whose users are unknown at the moment", server.profile.name);
         return (may_have_users && wanted.is_narrower_than(present)).then_some(unknown);
     };
     // The filter knows the phones only once a rule names them.
     let is_phone = |address: IpAddr| {
         let mut pairs = views.known_sources.of(address, now);
         seen.phones.contains(&address)
-            || pairs.any(|pair| 0 < pair.accounts && vps.profile.has_address(pair.system))
+            || pairs.any(|pair| 0 < pair.accounts && server.profile.has_address(pair.system))
     };
     let mut answered = Vec::from_iter(seen.visits.iter().filter(|visit| !visit.is_refused));
     answered.sort_by_key(|visit| visit.seconds_ago);
@@ -159,7 +159,7 @@ pub(super) fn of_closed_ports(
     let named = users.iter().filter_map(|((port, protocol), addresses)| {
         Some(format!("{port}/{} (used by {})", protocol.name(), listed(addresses)?))
     });
-    Some(format!("shut out users of {} at {}", vps.profile.name, listed(&Vec::from_iter(named))?))
+    Some(format!("shut out users of {} at {}", server.profile.name, listed(&Vec::from_iter(named))?))
 }
 
 /// What these settings of a dataset would do to its backups.
@@ -199,9 +199,9 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
 }
 
 /// What a failback of these servers would do to those that have not fled from their former host.
-pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = &'a Vps>) -> Option<String> {
-    let placed = servers.filter(|vps| views.compute.was_moved_on_purpose(vps));
-    let names = listed(&Vec::from_iter(placed.map(|vps| vps.profile.name.clone())))?;
+pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = &'a Server>) -> Option<String> {
+    let placed = servers.filter(|server| views.compute.was_moved_on_purpose(server));
+    let names = listed(&Vec::from_iter(placed.map(|server| server.profile.name.clone())))?;
     Some(format!("also move {names} back, although no recent takeover or drain has moved them away"))
 }
 

@@ -21,8 +21,8 @@ pub(super) fn dropped_server(
 ) -> Option<OwnServer> {
     let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
     let mut held = networks.iter().flat_map(|network| servers.range(network.network()..=network.broadcast()));
-    let (address, vps) = held.find(|(address, _)| views.would_drop(**address, (list, networks), now))?;
-    Some(own_server(*address, vps))
+    let (address, server) = held.find(|(address, _)| views.would_drop(**address, (list, networks), now))?;
+    Some(own_server(*address, server))
 }
 
 /// Refuses a change that would block the caller, given with the words for that, or a server.

@@ -105,7 +105,7 @@ const RESOURCES: [&[Route]; 75] = [
     explain::ROUTES,
     feeds::ROUTES,
     compute::server_list::ROUTES,
-    compute::vps::ROUTES,
+    compute::server::ROUTES,
     compute::addresses::ROUTES,
     compute::forwards::ROUTES,
     compute::ports::ROUTES,

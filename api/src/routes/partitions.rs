@@ -81,9 +81,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let ((sorts_by_health, sort), order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
     let state = page::parse_word("state", state.as_deref(), &["active", "suspended", "removing"])?;
-    let has_health = (health || sorts_by_health || only.is_some()) && rights.has(Privilege::VpsRead);
+    let has_health = (health || sorts_by_health || only.is_some()) && rights.has(Privilege::ServerRead);
     let seen =
-        FetchedHealth::of(&call.app, &context, |vps| has_health && rights.reaches(&vps.profile.partition)).await;
+        FetchedHealth::of(&call.app, &context, |server| has_health && rights.reaches(&server.profile.partition)).await;
     let cluster = context.cluster();
     context.json(&seen.view(&context, |shown| {
         let mut rows = partitions(shown, rights);
@@ -113,7 +113,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn partitions(shown: ComputeView<'_>, rights: &Rights) -> Vec<Partition> {
     let mut servers = BTreeMap::<&str, usize>::new();
-    shown.compute.servers().for_each(|vps| *servers.entry(&vps.profile.partition).or_default() += 1);
+    shown.compute.servers().for_each(|server| *servers.entry(&server.profile.partition).or_default() += 1);
     let row = |name: &str| Partition {
         name: name.to_owned(),
         display_name: shown.display_name(name),
@@ -130,10 +130,10 @@ fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Partiti
     let mut owned: BTreeMap<String, Vec<ServerRow<'_>>> =
         rows.iter().map(|row| (row.name.clone(), Vec::new())).collect();
     let servers =
-        shown.rows(shown.compute.servers().filter(|vps| owned.contains_key(&vps.profile.partition)));
+        shown.rows(shown.compute.servers().filter(|server| owned.contains_key(&server.profile.partition)));
     let failing_over = shown.failing_over(&servers, cluster);
     for server in servers {
-        if let Some(own) = owned.get_mut(&server.vps.profile.partition) {
+        if let Some(own) = owned.get_mut(&server.server.profile.partition) {
             own.push(server);
         }
     }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::compute::{set_up, work};
 use super::host::{Client, Host};
 use super::world::World;
-use crate::dto::compute::{CallRecord, Phone, PhoneList, Service, VpsEndings, VpsName};
+use crate::dto::compute::{CallRecord, Phone, PhoneList, Service, ServerEndings, ServerName};
 use crate::ports::{
     CallAnswer, CallQuery, Health, HostHealth, PhoneQuery, Reads, ServerCondition, ServerHealth,
 };
@@ -27,20 +27,20 @@ pub(super) struct FakeHealth(pub(super) Arc<World>);
 
 impl Health for FakeHealth {
     fn own_report(&self) -> Arc<HostHealth> {
-        let servers = self.0.views().compute.named("bank1").map(|vps| {
-            let endings = VpsEndings {
+        let servers = self.0.views().compute.named("bank1").map(|server| {
+            let endings = ServerEndings {
                 count: 2,
                 cause: "exit code 1".to_owned(),
-                at: vps.created_at.into(),
+                at: server.created_at.into(),
                 last_output: vec!["a secret".to_owned()],
-                ..VpsEndings::default()
+                ..ServerEndings::default()
             };
             let (condition, endings) = (Some(ServerCondition::KeepsEnding), Some(endings));
             (
-                vps.id.to_string(),
+                server.id.to_string(),
                 ServerHealth {
                     peers: Vec::new(),
-                    log_since: vps.condition.1,
+                    log_since: server.condition.1,
                     connection: None,
                     condition,
                     service: Default::default(),
@@ -48,13 +48,13 @@ impl Health for FakeHealth {
                 },
             )
         });
-        let busy = self.0.views().compute.named("busy").map(|vps| {
+        let busy = self.0.views().compute.named("busy").map(|server| {
             let service = Service { calls: Some(2), ..Service::default() };
             (
-                vps.id.to_string(),
+                server.id.to_string(),
                 ServerHealth {
                     peers: Vec::new(),
-                    log_since: vps.condition.1,
+                    log_since: server.condition.1,
                     connection: None,
                     condition: None,
                     service,
@@ -83,10 +83,10 @@ impl Health for FakeHealth {
     fn phones(&self, _: HostId, query: PhoneQuery) -> BoxFuture<'_, Option<PhoneList>> {
         let views = self.0.views();
         let items =
-            Vec::from_iter(query.servers.iter().filter_map(|id| views.compute.vps(*id)).map(|vps| Phone {
-                account: vps.profile.name.clone(),
-                until: vps.created_at.into(),
-                server: Some(VpsName::new(vps.id, &vps.profile.name)),
+            Vec::from_iter(query.servers.iter().filter_map(|id| views.compute.server(*id)).map(|server| Phone {
+                account: server.profile.name.clone(),
+                until: server.created_at.into(),
+                server: Some(ServerName::new(server.id, &server.profile.name)),
                 ..Phone::default()
             }));
         std::future::ready(Some(PhoneList { total: items.len(), items, complete: true, failing: Vec::new() }))
@@ -299,15 +299,15 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
     set_up(&host).await;
     let report = |report| host.world.observe(CommandBody::compute(ComputeCommand::Report(report)));
     let restarts_after = |reports: usize| {
-        let vps = || host.world.views().compute.named("pbx1").unwrap().clone();
+        let server = || host.world.views().compute.named("pbx1").unwrap().clone();
         let mut restarts = 0;
         for _ in 0..reports {
             report(Report::Condition {
-                vps: vps().id,
-                generation: vps().generation,
+                server: server().id,
+                generation: server().generation,
                 condition: Condition::Running(None),
             });
-            report(Report::Silent(vps().id, vps().condition.1));
+            report(Report::Silent(server().id, server().condition.1));
             let is_restart = |job: &&Job| job.work == JobKind::Restart && job.end.is_none();
             restarts += host.world.views().compute.jobs().filter(is_restart).count();
             work(&host);

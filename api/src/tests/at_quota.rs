@@ -97,7 +97,7 @@ const ENTERING: [&str; 11] = [
 fn expected(route: &Route) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
     let (resource, none) = (route.path.split('/').nth(1).unwrap(), json!({}));
-    let enters = format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::VpsEnter));
+    let enters = format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::ServerEnter));
     if OTHER_RESOURCES.contains(&resource) || (route.method == Method::GET && !enters) {
         return None;
     }

@@ -29,8 +29,8 @@ impl FailoverFixture {
     }
 
     fn observe(&self, name: &str, condition: Condition) {
-        let vps = self.host.world.views().compute.named(name).unwrap().clone();
-        self.report(vps.place.host, Report::Condition { vps: vps.id, generation: vps.generation, condition });
+        let server = self.host.world.views().compute.named(name).unwrap().clone();
+        self.report(server.place.host, Report::Condition { server: server.id, generation: server.generation, condition });
     }
 
     async fn order(&self, form: Value) -> Value {

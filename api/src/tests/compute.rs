@@ -10,13 +10,13 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::host::Host;
-use crate::dto::compute::{VpsWithUsage, transfer_rate};
+use crate::dto::compute::{ServerWithUsage, transfer_rate};
 use crate::ports::{Engines, GuestSession, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
@@ -67,7 +67,7 @@ impl Engines for FixedMetrics {
         async { vec![Space { pool: "btrfs".to_owned(), total_bytes: 8 << 30, free_bytes: 7 << 30 }] }.boxed()
     }
 
-    fn usage(&self, _: HostId, _: VpsId) -> BoxFuture<'_, Option<Usage>> {
+    fn usage(&self, _: HostId, _: ServerId) -> BoxFuture<'_, Option<Usage>> {
         let process =
             Process { id: 1, name: "\u{1b}[2Jinit".to_owned(), cpu_permille: 15, memory_bytes: 1 << 20 };
         let usage =
@@ -75,7 +75,7 @@ impl Engines for FixedMetrics {
         async { Some(usage) }.boxed()
     }
 
-    fn port_visits(&self, _: HostId, _: VpsId) -> BoxFuture<'_, Option<PortVisits>> {
+    fn port_visits(&self, _: HostId, _: ServerId) -> BoxFuture<'_, Option<PortVisits>> {
         let visit = |port, from: [u8; 4], is_refused, seconds_ago| PortVisit {
             port,
             is_udp: false,
@@ -91,7 +91,7 @@ impl Engines for FixedMetrics {
         async { Some(PortVisits { visits, watched_seconds: 3_600, ..PortVisits::default() }) }.boxed()
     }
 
-    fn test_call(&self, _: HostId, _: VpsId) -> BoxFuture<'_, Result<TestCall, Problem>> {
+    fn test_call(&self, _: HostId, _: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>> {
         let audio = TestCall { sent: 100, received: 98, echoed: 98, mos: Some(421), ..TestCall::default() };
         async move { Ok(TestCall { setup_millis: Some(12), ..audio }) }.boxed()
     }
@@ -192,7 +192,7 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     provider.patch("/api/v1/vps/bank1", &limits).await.ok();
     let wrong = provider.patch("/api/v1/vps/bank1", &json!({ "allowed_addresses": ["floating"] })).await;
     assert!(wrong.json()["detail"].as_str().unwrap().contains("such as 192.0.2.50"));
-    let id = VpsId::parse(provider.get("/api/v1/vps/bank1").await.ok()["id"].as_str().unwrap()).unwrap();
+    let id = ServerId::parse(provider.get("/api/v1/vps/bank1").await.ok()["id"].as_str().unwrap()).unwrap();
     report(&host, Report::Filtered(vec![(id, vec![Filtered::Address([10, 1, 0, 78].into())])]));
     let shown = tenant.get("/api/v1/vps/bank1").await.ok();
     assert_eq!([&shown["processes"], &shown["swap_bytes"]], [4_096, 0]);
@@ -247,14 +247,14 @@ async fn a_server_shows_its_limit_and_all_cards_and_the_old_members_mean_the_fir
         .ok();
     local.post(&format!("{path}/addresses"), &json!({})).await.ok();
     local.put(&format!("{path}/addresses/2001:db8::2"), &json!({ "address": "2001:db8::9" })).await.ok();
-    let vps = local.get(path).await.ok();
+    let server = local.get(path).await.ok();
     assert_eq!(
-        json!([vps["cpus"], vps["network"], vps["address"], vps["mac"]]),
+        json!([server["cpus"], server["network"], server["address"], server["mac"]]),
         json!([1.5, "LAN", "10.1.0.2", "02:00:00:00:00:07"])
     );
     let addresses = json!([{ "network": "WAN", "address": "2001:db8::9" }]);
     assert_eq!(
-        vps["nics"][1],
+        server["nics"][1],
         json!({ "name": "eth1", "mac": "02:00:00:00:00:08", "bridge": "pal-wan", "addresses": addresses })
     );
     local.post("/api/v1/schedules/nightly/runs", &json!({})).await.ok();
@@ -268,8 +268,8 @@ async fn a_server_shows_its_limit_and_all_cards_and_the_old_members_mean_the_fir
     }
     local.patch(path, &json!({ "cpus": 0 })).await.ok();
     local.delete(&format!("{path}/addresses/2001%3Adb8%3A%3A9")).await.ok();
-    let vps = local.get(path).await.ok();
-    assert_eq!((vps["cpus"].as_f64(), vps["nics"].as_array().unwrap().len()), (None, 1));
+    let server = local.get(path).await.ok();
+    assert_eq!((server["cpus"].as_f64(), server["nics"].as_array().unwrap().len()), (None, 1));
 }
 
 #[tokio::test]
@@ -324,7 +324,7 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
         crate::offline::changes((&views, views.last_accepted_at()), (&now, now.last_accepted_at())).unwrap();
     let changes = json!(changes);
     let renamed =
-        changes["servers"]["changed"].as_array().unwrap().iter().find(|vps| vps["name"] == "renamed");
+        changes["servers"]["changed"].as_array().unwrap().iter().find(|server| server["name"] == "renamed");
     assert_eq!(renamed.unwrap()["changes"]["name"], json!({ "before": "pbx1", "after": "renamed" }));
     for list in ["jobs", "runs", "users", "tokens"] {
         assert_eq!(changes[list]["removed"].as_array().unwrap().len(), 1, "{list}");
@@ -378,8 +378,8 @@ async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
 async fn the_name_of_a_process_stays_text() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
-    let vps = host.local().get("/api/v1/vps/pbx1").await.ok();
-    assert_eq!(vps["load"]["processes"][0]["name"], "\\u001b[2Jinit");
+    let server = host.local().get("/api/v1/vps/pbx1").await.ok();
+    assert_eq!(server["load"]["processes"][0]["name"], "\\u001b[2Jinit");
 }
 
 #[tokio::test]
@@ -387,12 +387,12 @@ async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
     let mut answer = host.local().get("/api/v1/vps/pbx1").await.ok();
-    let read = |answer: &serde_json::Value| serde_json::from_value::<VpsWithUsage>(answer.clone()).unwrap();
+    let read = |answer: &serde_json::Value| serde_json::from_value::<ServerWithUsage>(answer.clone()).unwrap();
     let mut expected = read(&answer);
     assert_eq!(json!(expected), answer);
 
     (answer["colour"], answer["host"]["rack"], answer["state"]) = (json!("red"), json!(7), json!("frozen"));
     answer.as_object_mut().unwrap().retain(|name, _| name != "backup_jobs" && name != "load");
-    (expected.vps.state, expected.vps.backup_jobs, expected.load) = ("frozen".into(), Vec::new(), None);
+    (expected.server.state, expected.server.backup_jobs, expected.load) = ("frozen".into(), Vec::new(), None);
     assert_eq!(read(&answer), expected);
 }

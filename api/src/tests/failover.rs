@@ -82,15 +82,15 @@ impl FailoverFixture {
                 let step = step.map(|(host, job, step)| {
                     (host, Report::Step { job, step, failures: 0, result: Ok(output_of(step)) })
                 });
-                let mut started = compute.servers().filter(|vps| {
-                    vps.is_on
-                        && !matches!(vps.condition.0, Condition::Running(_))
-                        && compute.down_since(vps.place.host).is_none()
+                let mut started = compute.servers().filter(|server| {
+                    server.is_on
+                        && !matches!(server.condition.0, Condition::Running(_))
+                        && compute.down_since(server.place.host).is_none()
                 });
                 let (condition, is_quiet) = (Condition::Running(None), compute.open_jobs().next().is_none());
                 let start = started.next().filter(|_| is_quiet);
-                step.or(start.map(|vps| {
-                    (vps.place.host, Report::Condition { vps: vps.id, generation: vps.generation, condition })
+                step.or(start.map(|server| {
+                    (server.place.host, Report::Condition { server: server.id, generation: server.generation, condition })
                 }))
             };
             match due {
@@ -107,7 +107,7 @@ impl FailoverFixture {
         let (host, job, step) = {
             let compute = &self.host.world.views().compute;
             let job =
-                compute.open_jobs().find(|job| job.vps() == compute.named(name).map(|vps| vps.id)).unwrap();
+                compute.open_jobs().find(|job| job.server() == compute.named(name).map(|server| server.id)).unwrap();
             (job.host(), job.id, job.step().unwrap())
         };
         self.report(host, Report::Step { job, step, failures: 0, result });

@@ -29,7 +29,7 @@ fn arm(fixture: &FailoverFixture) {
     fixture.report(A, Report::Due);
     let stages = {
         let compute = &fixture.host.world.views().compute;
-        Vec::from_iter(compute.servers().filter_map(|vps| Some((vps.id, compute.fence_of(vps.id)?.since))))
+        Vec::from_iter(compute.servers().filter_map(|server| Some((server.id, compute.fence_of(server.id)?.since))))
     };
     fixture.report(B, Report::Fencing(FencingReport::Staged(stages)));
 }
@@ -41,8 +41,8 @@ async fn lan(fixture: &FailoverFixture) -> Value {
 }
 
 async fn fence_of(fixture: &FailoverFixture, name: &str) -> Value {
-    let vps = fixture.get(&format!("vps/{name}")).await;
-    json!([vps["fence"], vps["fence_reason"]])
+    let server = fixture.get(&format!("vps/{name}")).await;
+    json!([server["fence"], server["fence_reason"]])
 }
 
 #[tokio::test]
@@ -83,9 +83,9 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
         (Some(false), "unknown", Some("it is silent on the phones' network")),
     ] {
         fixture.report(A, Report::Fencing(FencingReport::Asked(vec![(id, B, answer)])));
-        let vps = fixture.get("vps/busy").await;
-        assert_eq!(json!([vps["state"], vps["answers_standbys"]]), json!([state, answer]));
-        let detail = vps["failover"]["detail"].as_str();
+        let server = fixture.get("vps/busy").await;
+        assert_eq!(json!([server["state"], server["answers_standbys"]]), json!([state, answer]));
+        let detail = server["failover"]["detail"].as_str();
         assert_eq!(detail.zip(words).map(|(detail, words)| detail.starts_with(words)), words.map(|_| true));
         assert_eq!(detail.is_some(), words.is_some());
     }

@@ -8,7 +8,7 @@ use http::{Method, StatusCode};
 use log_format::event::{
     EngineKind, LEVEL, LevelRaised, Limiter, PoolRef, Problem, ProblemCode, Rate, Sealed, Step,
 };
-use log_format::ids::{ClusterId, Epoch, HostId, PairingId, RecoveryPointId, SecretId, VpsId};
+use log_format::ids::{ClusterId, Epoch, HostId, PairingId, RecoveryPointId, SecretId, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::{CommandBody, Pairing, Report};
 use projections::plan::manifests::Manifests;
@@ -23,7 +23,7 @@ use crate::ports::{DraftInvitation, PointAtSite, Reads, Remotes, SiteInventory};
 pub(super) const INVITATION: &str = "S1.valid";
 pub(super) const SECRET_HASH: [u8; 32] = [5; 32];
 /// The server of which the pool `second` has data, without a manifest.
-const HELD: VpsId = VpsId::new([0xab; 16]);
+const HELD: ServerId = ServerId::new([0xab; 16]);
 
 fn answer<T: Send + 'static>(result: Result<T, Problem>) -> BoxFuture<'static, Result<T, Problem>> {
     ready(result).boxed()
@@ -65,7 +65,7 @@ impl Remotes for FixedMetrics {
     fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
         let (id, name, at) = (RecoveryPointId::new([4; 16]), "\u{1b}[2Jpbx".to_owned(), Timestamp::ZERO);
         let points =
-            vec![PointAtSite { vps: HELD, name, id, taken_at: at, held_until: at, has_passed: None }];
+            vec![PointAtSite { server: HELD, name, id, taken_at: at, held_until: at, has_passed: None }];
         answer(
             (site == "offsite")
                 .then_some(SiteInventory { quota_bytes: Some(9), used_bytes: 7, points })
@@ -102,7 +102,7 @@ impl Remotes for FixedMetrics {
         let copy = |point| StoredCopy { point, made_at: Timestamp::ZERO, manifest: None };
         let (copies, host_name) =
             ([Some(RecoveryPointId::new([6; 16])), None].map(copy).into(), Some("Old.example.com\n".to_owned()));
-        let held = StoredServer { vps: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
+        let held = StoredServer { server: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
         answer(Ok(Vec::from_iter((place.pool == "second").then_some(held))))
     }
 }
@@ -276,9 +276,9 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
         check_answer("HoldingAdopted", &adopted);
         assert_eq!(json!([adopted["server"], adopted["backups"], adopted["dataset"]]), expected);
     }
-    let vps = local.get("/api/v1/vps/pbx9").await.ok();
+    let server = local.get("/api/v1/vps/pbx9").await.ok();
     assert_eq!(
-        json!([vps["id"], vps["network"], vps["memory_bytes"]]),
+        json!([server["id"], server["network"], server["memory_bytes"]]),
         json!([HELD.to_string(), "LAN", 1 << 30])
     );
 }

@@ -6,27 +6,27 @@ use std::sync::Arc;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::readiness::HostMemory;
 use serde_json::{Value, json};
 
 use super::compute::set_up;
 use super::host::Host;
 use super::world::World;
-use crate::dto::compute::{HostLoad, HostProcess, VpsFigures};
+use crate::dto::compute::{HostLoad, HostProcess, ServerFigures};
 use crate::ports::{ResourceMetrics, HistoryStep, LatestMetrics, Reads};
 
 /// Hosts that know processor and received traffic of each server, and nothing else of it.
 pub(super) struct FakeMetrics(pub(super) Arc<World>);
 
 impl FakeMetrics {
-    fn resource_metrics(&self) -> VpsFigures {
+    fn resource_metrics(&self) -> ServerFigures {
         let at = self.0.now().into();
-        VpsFigures {
+        ServerFigures {
             at,
             cpu_percent: Some(7.0),
             received_bits_per_second: Some(800),
-            ..VpsFigures::default()
+            ..ServerFigures::default()
         }
     }
 }
@@ -34,17 +34,17 @@ impl FakeMetrics {
 impl ResourceMetrics for FakeMetrics {
     fn latest(&self) -> Arc<LatestMetrics> {
         let resource_metrics = self.resource_metrics();
-        let servers = self.0.views().compute.servers().map(|vps| (vps.id, resource_metrics.clone())).collect();
+        let servers = self.0.views().compute.servers().map(|server| (server.id, resource_metrics.clone())).collect();
         let host = HostLoad { load_average: Some([1.5, 1.0, 0.5]), ..HostLoad::default() };
         Arc::new(LatestMetrics { host, servers })
     }
 
-    fn history(&self, _: HostId, _: VpsId, _: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
+    fn history(&self, _: HostId, _: ServerId, _: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
         std::future::ready(Some(vec![self.resource_metrics()])).boxed()
     }
 
-    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
-        self.history(host, VpsId::default(), step)
+    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
+        self.history(host, ServerId::default(), step)
     }
 
     fn recent_load(&self, _: HostId) -> BoxFuture<'_, Option<HostLoad>> {

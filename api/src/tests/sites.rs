@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport};
 use serde_json::{Value, json};
 
@@ -30,8 +30,8 @@ async fn site() -> Host {
     assert_eq!(host.local().get(SOURCE).await.ok()["state"], "invited");
     report(&host, RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
     let spec = host.world.views().compute.named("pbx1").unwrap().profile.clone();
-    let (vps, point, taken_at) = (VpsId::new([0xcd; 16]), RecoveryPointId::new([0xef; 16]), host.world.now());
-    let copy = Box::new(FoundRecoveryPoint { vps, point, taken_at, label: None, spec, bytes: Some(1 << 20) });
+    let (server, point, taken_at) = (ServerId::new([0xcd; 16]), RecoveryPointId::new([0xef; 16]), host.world.now());
+    let copy = Box::new(FoundRecoveryPoint { server, point, taken_at, label: None, spec, bytes: Some(1 << 20) });
     report(
         &host,
         RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },
@@ -54,7 +54,7 @@ async fn source() -> Host {
     host
 }
 
-fn report_answer(host: &Host, taken_over: Result<Vec<VpsId>, Problem>) {
+fn report_answer(host: &Host, taken_over: Result<Vec<ServerId>, Problem>) {
     report(host, RemoteReport::SiteAnswered { site: "offsite".to_owned(), reported: Vec::new(), taken_over });
 }
 
@@ -113,8 +113,8 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
     assert_eq!(json!([change["former_name"], change["former_addresses"]]), json!(["pbx1", ["10.1.0.2"]]));
     assert_eq!(local.post(&path, &everything()).await.ok()["tasks"][0]["id"], started["tasks"][0]["id"]);
     work(&host);
-    let vps = local.get("/api/v1/vps/pbx1-main").await.ok();
-    assert_eq!([&vps["address"], &vps["from_site"]], ["10.9.0.2", "main"]);
+    let server = local.get("/api/v1/vps/pbx1-main").await.ok();
+    assert_eq!([&server["address"], &server["from_site"]], ["10.9.0.2", "main"]);
     assert_eq!(local.get(SOURCE).await.ok()["servers"][0]["running_as"], "pbx1-main");
 }
 

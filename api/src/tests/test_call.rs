@@ -17,7 +17,7 @@ async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
     let server = host.world.views().compute.named("bank1").unwrap().clone();
     report(
         &host,
-        Report::Condition { vps: server.id, generation: server.generation, condition: Condition::Running(None) },
+        Report::Condition { server: server.id, generation: server.generation, condition: Condition::Running(None) },
     );
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let viewer = host.user("cy@a.net", "viewer", &["bank"]).await;

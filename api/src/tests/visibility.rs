@@ -59,7 +59,7 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_part
     let rights = views.accounts.rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
     for (partition, shown) in [("system", 1), ("bank", 0)] {
         let subject =
-            views.compute.servers().find(|vps| vps.profile.partition == partition).unwrap().subject();
+            views.compute.servers().find(|server| server.profile.partition == partition).unwrap().subject();
         let policy = NetworkPolicy { open_to: vec![partition.to_owned()], ..NetworkPolicy::default() };
         let events: [Event; 3] = [
             QuotasSet { partition: partition.to_owned(), quotas: Vec::new() }.into(),

@@ -21,7 +21,7 @@ use std::time::Duration;
 use engine_protocol::{ImportResult, Manifest};
 use http::{Method, StatusCode};
 use log_format::event::{AlertsRaised, BridgeState, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport, Report, totp_step};
 use serde_json::{Map, Value, json};
 
@@ -234,7 +234,7 @@ impl RouteFixture {
         self.learn(RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
         let spec = world.views().compute.named("bare").unwrap().profile.clone();
         let copy = Box::new(FoundRecoveryPoint {
-            vps: VpsId::new([0xcd; 16]),
+            server: ServerId::new([0xcd; 16]),
             point: RecoveryPointId::new([0xef; 16]),
             taken_at: world.now(),
             label: None,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HostName;
 use crate::Time;
-use crate::compute::{HoldReason, VpsName};
+use crate::compute::{HoldReason, ServerName};
 
 /// A trouble that needs an administrator.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub struct ClusterAlert {
     pub partition: Option<String>,
     pub host: Option<HostName>,
     /// The servers that the alert concerns, as far as the caller may see them; 256 at most.
-    pub servers: Vec<VpsName>,
+    pub servers: Vec<ServerName>,
     /// Null while the beginning is not known.
     pub since: Option<Time>,
     pub ended_at: Option<Time>,
@@ -47,7 +47,7 @@ pub struct ClusterAlert {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct AffectedServer {
-    pub server: VpsName,
+    pub server: ServerName,
     pub partition: String,
     /// The display name of its customer.
     pub partition_display_name: Option<String>,

@@ -2,17 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{TaskKind, TaskState, TaskStep, VpsName, VpsProblem};
+use super::{TaskKind, TaskState, TaskStep, ServerName, ServerProblem};
 use crate::Time;
 use crate::cluster::HostName;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsBatch {
+#[serde(rename = "PostVpsBatch", deny_unknown_fields)]
+pub struct PostServerBatch {
     pub action: BatchAction,
     /// The names or ids of 1 to 3,000 servers, in the order of their turns.
-    pub vps: Vec<String>,
+    #[serde(rename = "vps")]
+    pub servers: Vec<String>,
     /// The target of a move. Without it the cluster chooses another host for each server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
@@ -72,13 +73,14 @@ pub struct Batch {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct BatchRow {
-    pub vps: VpsName,
+    #[serde(rename = "vps")]
+    pub server: ServerName,
     pub state: BatchRowState,
     /// The id of its task. That of a copy is known once it has ended.
     pub task: Option<String>,
     pub refusal: Option<BatchRefusal>,
     /// Why its task, its start or its stop has failed.
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
     /// Set once its update has begun.
     pub update: Option<BatchRowUpdate>,
 }

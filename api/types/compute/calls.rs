@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{RuleMode, VpsName};
+use super::{RuleMode, ServerName};
 use crate::{Time, csv};
 
 /// One call, with all its legs. A figure is null if no audio was counted.
@@ -42,7 +42,7 @@ pub struct CallRecord {
     /// The caller's leg first.
     pub legs: Vec<CallLeg>,
     /// Null for a telephone system that is no virtual server.
-    pub server: Option<VpsName>,
+    pub server: Option<ServerName>,
     /// The address of the telephone system.
     pub system: String,
 }
@@ -395,7 +395,7 @@ pub struct FailingAccount {
     /// Whether the protection drops it by now.
     pub blocked: bool,
     /// Null for a telephone system that is no virtual server.
-    pub server: Option<VpsName>,
+    pub server: Option<ServerName>,
     /// The address of the telephone system.
     pub system: String,
 }
@@ -451,8 +451,8 @@ words! {
 /// How a server is protected from toll fraud.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsTolls {
+#[serde(rename = "VpsTolls", default)]
+pub struct ServerTolls {
     /// Null if a burst of its calls would be stopped.
     pub gap: Option<TollGap>,
     /// The gap in words.

@@ -12,7 +12,8 @@ pub struct Certificate {
     /// The names that it should have.
     pub names: Vec<String>,
     /// The server's name; null for the console.
-    pub vps: Option<String>,
+    #[serde(rename = "vps")]
+    pub server: Option<String>,
     pub partition: String,
     pub state: CertificateState,
     /// Of the newest one that was issued, in hexadecimal.
@@ -47,8 +48,8 @@ pub struct PostCertificate {
     /// A name in DNS, such as pbx.example.com.
     pub name: String,
     /// The server's name or id. Without it, the certificate is for the console.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub vps: Option<String>,
+    #[serde(rename = "vps", skip_serializing_if = "Option::is_none")]
+    pub server: Option<String>,
 }
 
 /// The authority. All is null until one is named.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, PatchPartition, VpsCreated};
+use super::{Cause, PatchPartition, ServerCreated};
 
 /// A partition in the list of all.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ pub struct PartitionAdded {
     /// The partition's name as it is stored.
     pub name: String,
     pub admin: Option<FirstUser>,
-    pub server: Option<VpsCreated>,
+    pub server: Option<ServerCreated>,
     /// The jobs that copy its servers.
     pub jobs: Vec<String>,
     /// What could not be set up, and how to do that later.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{VpsProblem, is_false};
+use super::{ServerProblem, is_false};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -41,7 +41,7 @@ pub struct DatasetRepository {
     pub with_state: bool,
     pub state_backed_up_at: Option<Time>,
     /// Why the repository could not be tidied the last time.
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
     /// Whether the removal of backups was left to others.
     pub never_delete: bool,
     /// Whether the server has refused a removal. No backup expires then, until the dataset is saved again.
@@ -49,7 +49,7 @@ pub struct DatasetRepository {
     /// When a check has last read a share of its data.
     pub verified_at: Option<Time>,
     /// What is lost or changed in it.
-    pub damage: Option<VpsProblem>,
+    pub damage: Option<ServerProblem>,
 }
 
 /// The response to a request that adds or changes a dataset.

@@ -8,8 +8,8 @@ use crate::cluster::HostName;
 /// A deleted server that can come back.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct DeletedVps {
+#[serde(rename = "DeletedVps", default)]
+pub struct DeletedServer {
     pub id: String,
     pub name: String,
     /// The partition that it had.

@@ -8,8 +8,8 @@ use crate::Time;
 /// The automatic failover of a server whose host is down.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsFailover {
+#[serde(rename = "VpsFailover", default)]
+pub struct ServerFailover {
     /// `waiting`: it begins once the server's lease has ended, or once it is silent if its gateway
     /// fences it. `held`: it needs a person.
     pub state: FailoverState,
@@ -24,8 +24,8 @@ pub struct VpsFailover {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsMove {
+#[serde(rename = "PostVpsMove", deny_unknown_fields)]
+pub struct PostServerMove {
     /// The target host, by name or id. With a pool, it defaults to the server's own.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub to: String,
@@ -46,8 +46,8 @@ pub struct PostVpsMove {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsTakeover {
+#[serde(rename = "PostVpsTakeover", deny_unknown_fields)]
+pub struct PostServerTakeover {
     /// The host with the recovery point. Defaults to the host with the newest one, and one with
     /// room comes first.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,8 +66,8 @@ pub struct PostVpsTakeover {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsTarget {
+#[serde(rename = "PostVpsTarget", deny_unknown_fields)]
+pub struct PostServerTarget {
     /// The host with the recovery point, by name or id.
     pub to: String,
 }

@@ -7,8 +7,8 @@ use crate::cluster::HostName;
 /// Ports of an outside address that lead to a virtual server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsForward {
+#[serde(rename = "VpsForward", default)]
+pub struct ServerForward {
     pub protocol: ForwardProtocol,
     /// The ports at the outside address, such as 5060 or 10000-10199.
     pub ports: String,
@@ -26,8 +26,8 @@ pub struct VpsForward {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsForward {
+#[serde(rename = "PostVpsForward", deny_unknown_fields)]
+pub struct PostServerForward {
     pub protocol: ForwardProtocol,
     /// A port or a range at the outside address, such as 5060 or 10000-10199.
     pub ports: String,

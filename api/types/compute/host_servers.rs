@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{PhonesBack, VpsTask, is_false};
+use super::{PhonesBack, Task, is_false};
 use crate::Time;
 
 /// A host with the servers that the caller may see.
@@ -19,7 +19,7 @@ pub struct HostServers {
     /// When the servers of the last drain or undrain move even if they have calls.
     pub deadline: Option<Time>,
     /// The servers of the last drain or undrain, the highest priority first.
-    pub drain: Vec<DrainedVps>,
+    pub drain: Vec<DrainedServer>,
     /// The number of servers on the host.
     pub here: usize,
     /// The number of servers whose former host this is.
@@ -37,7 +37,8 @@ pub struct HostServers {
 #[serde(default)]
 pub struct HostDependent {
     /// The server's id.
-    pub vps: String,
+    #[serde(rename = "vps")]
+    pub server: String,
     pub name: String,
     pub code: DependenceCode,
     pub address: String,
@@ -77,10 +78,11 @@ pub struct HostLease {
 /// A server that a drain moves away, or an undrain brings back.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct DrainedVps {
+#[serde(rename = "DrainedVps", default)]
+pub struct DrainedServer {
     /// The server's id.
-    pub vps: String,
+    #[serde(rename = "vps")]
+    pub server: String,
     pub name: String,
     /// A server with `no_room` moves once a host has room. A failed move is repeated only by
     /// another drain or undrain.
@@ -108,17 +110,18 @@ pub struct DrainedVps {
 #[serde(default)]
 pub struct HostTasksStarted {
     /// A task for each server, the highest priority first. One that was at work already counts.
-    pub tasks: Vec<VpsTask>,
-    pub skipped: Vec<SkippedVps>,
+    pub tasks: Vec<Task>,
+    pub skipped: Vec<SkippedServer>,
 }
 
 /// A server that stays where it is.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SkippedVps {
+#[serde(rename = "SkippedVps", default)]
+pub struct SkippedServer {
     /// The server's id.
-    pub vps: String,
+    #[serde(rename = "vps")]
+    pub server: String,
     pub name: String,
     /// `switched_off`, or the code of the error that a request for this server alone would get.
     pub code: String,
@@ -129,7 +132,7 @@ pub struct SkippedVps {
     pub brief: Option<String>,
 }
 
-impl SkippedVps {
+impl SkippedServer {
     /// The code of a server that is not taken over since it should not run.
     pub const SWITCHED_OFF: &str = "switched_off";
 }

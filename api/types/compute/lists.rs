@@ -3,15 +3,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Partition, Vps};
+use super::{Partition, Server};
 use crate::Time;
 
 /// One page of servers.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsList {
-    pub items: Vec<Vps>,
+#[serde(rename = "VpsList", default)]
+pub struct ServerList {
+    pub items: Vec<Server>,
     /// Rows on all pages.
     pub total: usize,
     /// The log index at which this is true.

@@ -2,17 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::VpsName;
+use super::ServerName;
 use crate::Time;
 
 /// The history of a virtual server, or of a host.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsHistory {
+#[serde(rename = "VpsHistory", default)]
+pub struct ServerHistory {
     pub step_seconds: u32,
     /// The oldest first. Steps in which nothing was measured are left out.
-    pub items: Vec<VpsFigures>,
+    pub items: Vec<ServerFigures>,
     /// False if the server's host does not answer, or is of a version without a history.
     pub complete: bool,
 }
@@ -20,8 +20,8 @@ pub struct VpsHistory {
 /// What a server used and served in one minute or hour. A figure is null where it is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsFigures {
+#[serde(rename = "VpsFigures", default)]
+pub struct ServerFigures {
     /// The beginning of the minute or hour.
     pub at: Time,
     /// 100 is one processor; in a host's history, all of them.
@@ -69,5 +69,5 @@ pub struct HostProcess {
     pub cpu_percent: f64,
     pub memory_bytes: u64,
     /// Null for a process of the host itself.
-    pub server: Option<VpsName>,
+    pub server: Option<ServerName>,
 }

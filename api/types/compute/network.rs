@@ -9,8 +9,8 @@ use crate::cluster::HostName;
 /// An IP range from which virtual servers get their addresses.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsNetwork {
+#[serde(rename = "VpsNetwork", default)]
+pub struct ServerNetwork {
     pub name: String,
     pub partition: String,
     pub range: String,
@@ -127,8 +127,8 @@ pub struct MissingBridge {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsNetwork {
+#[serde(rename = "PostVpsNetwork", deny_unknown_fields)]
+pub struct PostServerNetwork {
     pub name: String,
     pub range: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -177,8 +177,8 @@ pub struct PostVpsNetwork {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PatchVpsNetwork {
+#[serde(rename = "PatchVpsNetwork", deny_unknown_fields)]
+pub struct PatchServerNetwork {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decoys: Option<bool>,
     /// Up to three name servers for the network's guests. Without any, guests get those of their

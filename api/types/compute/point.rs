@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{EngineKind, VpsName, VpsProblem, is_false};
+use super::{EngineKind, ServerName, ServerProblem, is_false};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -12,11 +12,14 @@ use crate::cluster::HostName;
 #[serde(default)]
 pub struct Point {
     pub id: String,
-    pub vps: VpsName,
-    pub vps_exists: bool,
+    #[serde(rename = "vps")]
+    pub server: ServerName,
+    #[serde(rename = "vps_exists")]
+    pub server_exists: bool,
     /// The id of the original server, if this point's server was restored from a backup; otherwise
     /// the server's own id.
-    pub original_vps_id: String,
+    #[serde(rename = "original_vps_id")]
+    pub original_server_id: String,
     pub engine: EngineKind,
     /// Why the snapshot is kept. `base`: the source host needs it for the next incremental copy.
     /// `diverged`: it has the data that the former host wrote after the recovery point of a
@@ -52,14 +55,14 @@ pub struct PointCheck {
     pub state: CheckState,
     /// When the last test boot ended.
     pub at: Option<Time>,
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
 }
 
 /// A warning that a server is not fully covered by replication or backups, with the reason.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsExposure {
+#[serde(rename = "VpsExposure", default)]
+pub struct ServerExposure {
     pub code: ExposureCode,
     pub detail: String,
 }
@@ -67,8 +70,8 @@ pub struct VpsExposure {
 /// A server's newest backup, and the newest check of any of its backups.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsBackup {
+#[serde(rename = "VpsBackup", default)]
+pub struct ServerBackup {
     pub taken_at: Time,
     pub checked_at: Option<Time>,
     pub passed: Option<bool>,
@@ -105,16 +108,16 @@ pub struct PostRestore {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsSnapshot {
+#[serde(rename = "PostVpsSnapshot", deny_unknown_fields)]
+pub struct PostServerSnapshot {
     /// The snapshot's name among those of its server: up to 31 of a-z, 0-9 and hyphens.
     pub label: String,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsRollback {
+#[serde(rename = "PostVpsRollback", deny_unknown_fields)]
+pub struct PostServerRollback {
     /// The label of a snapshot, or the id of a recovery point or a backup of this server.
     pub to: String,
 }

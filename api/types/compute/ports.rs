@@ -6,17 +6,17 @@ use serde::{Deserialize, Serialize};
 /// its certificate needs always pass.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsPortRules {
-    pub rules: Vec<VpsPortRule>,
+#[serde(rename = "VpsPortRules", default)]
+pub struct ServerPortRules {
+    pub rules: Vec<ServerPortRule>,
     pub others: OtherPorts,
 }
 
 /// Ports that only the named sources reach.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsPortRule {
+#[serde(rename = "VpsPortRule", default)]
+pub struct ServerPortRule {
     /// Such as `22`, `69/udp` or `8000-8099/tcp`. Without a protocol: both.
     pub ports: String,
     /// Networks, addresses and `phones`, or `everybody`. Empty: the ports are closed.
@@ -26,19 +26,19 @@ pub struct VpsPortRule {
 /// The rules for a server's inbound ports, and who has reached which port.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsPorts {
-    pub rules: Vec<VpsPortRule>,
+#[serde(rename = "VpsPorts", default)]
+pub struct ServerPorts {
+    pub rules: Vec<ServerPortRule>,
     pub others: OtherPorts,
     /// Null if that is unknown, as while the server is stopped or its host does not answer.
-    pub visits: Option<VpsPortVisits>,
+    pub visits: Option<ServerPortVisits>,
 }
 
 /// What a server's filter has seen. Packets that always pass are not listed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsPortVisits {
+#[serde(rename = "VpsPortVisits", default)]
+pub struct ServerPortVisits {
     /// For how long it has watched: since the server's start on this host, seven days at most.
     pub watched_seconds: u32,
     /// Up to 64 ports. Those at which the server has answered come first.
@@ -87,8 +87,8 @@ pub struct PortVisitor {
 /// as `22`, `69/udp` or `8000-8099/tcp`. Without a protocol it means both.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PatchVpsPorts {
+#[serde(rename = "PatchVpsPorts", deny_unknown_fields)]
+pub struct PatchServerPorts {
     /// Ports that only `from` may reach, and the sources that were named for them before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub open: Vec<String>,

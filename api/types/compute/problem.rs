@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 /// Why a server, a task or a check has failed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsProblem {
-    pub code: VpsProblemCode,
+#[serde(rename = "VpsProblem", default)]
+pub struct ServerProblem {
+    pub code: ServerProblemCode,
     pub detail: String,
     /// `detail` without its advice for the command line; absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -35,7 +35,7 @@ pub struct Cause<C> {
 
 words! {
     /// The class of a failure.
-    VpsProblemCode {
+    ServerProblemCode {
         Missing = "missing",
         Invalid = "invalid",
         Fenced = "fenced",

@@ -203,8 +203,8 @@ pub struct DefaultsEffect {
 /// A server's own settings for copies, failover and backups, and what the defaults make of them.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsSafety {
+#[serde(rename = "VpsSafety", default)]
+pub struct ServerSafety {
     /// Its own setting: default, off, or a time such as 5m.
     pub copy_every: String,
     /// Its own setting.
@@ -258,7 +258,8 @@ pub struct Balance {
 #[serde(default)]
 pub struct BalanceMove {
     /// The server's id.
-    pub vps: String,
+    #[serde(rename = "vps")]
+    pub server: String,
     pub name: String,
     pub from: HostName,
     pub to: HostName,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{FailoverMode, TransferRate, VpsName, VpsTask, given_or_null};
+use super::{FailoverMode, TransferRate, ServerName, Task, given_or_null};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -37,7 +37,8 @@ pub struct Schedule {
     pub dataset: Option<String>,
     pub selection: SelectionKind,
     pub partition: Option<String>,
-    pub vps: Vec<VpsName>,
+    #[serde(rename = "vps")]
+    pub servers: Vec<ServerName>,
     pub enabled: bool,
     pub every_minutes: u16,
     /// The time of day of the job's first run, as HH:MM. Set only for intervals of two hours or
@@ -103,7 +104,7 @@ pub struct Run {
 #[serde(default)]
 pub struct RunWithTasks {
     pub run: Run,
-    pub tasks: Vec<VpsTask>,
+    pub tasks: Vec<Task>,
 }
 
 /// The response to a request that starts a run of a job.
@@ -139,8 +140,8 @@ pub struct PostLinkMeasure {
     /// The site that would keep them, in place of a host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to_site: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub vps: Option<Vec<String>>,
+    #[serde(rename = "vps", skip_serializing_if = "Option::is_none")]
+    pub servers: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<String>,
 }
@@ -170,9 +171,9 @@ pub struct PostSchedule {
     #[cfg_attr(feature = "schemas", schemars(with = "u16"))]
     pub keep: Option<u16>,
     /// Names or ids; empty: all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "vps", default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "Vec<String>"))]
-    pub vps: Option<Vec<String>>,
+    pub servers: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "String"))]
     pub partition: Option<String>,

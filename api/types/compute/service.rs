@@ -3,7 +3,7 @@
 use log_format::event;
 use serde::{Deserialize, Serialize};
 
-use super::VpsName;
+use super::ServerName;
 use crate::Time;
 
 /// What a telephone system serves. A figure is null where it cannot be known.
@@ -124,8 +124,8 @@ pub struct Trunk {
 /// How often a server has ended without being asked to, and how it last did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsEndings {
+#[serde(rename = "VpsEndings", default)]
+pub struct ServerEndings {
     /// Counted since the server was last stopped.
     pub count: u32,
     pub cause: String,
@@ -154,7 +154,7 @@ pub struct Phone {
     /// Whether it is registered, and no longer answers the system.
     pub unreachable: bool,
     /// Null for a named telephone system that is no virtual server.
-    pub server: Option<VpsName>,
+    pub server: Option<ServerName>,
     /// The address of the telephone system.
     pub system: String,
     pub partition: String,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{CheckState, HostTasksStarted, PointCheck, VpsName, VpsProblem, is_false};
+use super::{CheckState, HostTasksStarted, PointCheck, ServerName, ServerProblem, is_false};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -18,7 +18,7 @@ pub struct Site {
     /// expired, or if it was removed and its recovery points have stayed.
     pub state: PairingState,
     /// Why a target does not answer.
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
     pub problem_since: Option<Time>,
     /// The host and port at which a target listens.
     pub address: Option<String>,
@@ -101,7 +101,8 @@ pub struct SitePoint {
     pub id: String,
     /// The name of the other cluster.
     pub site: String,
-    pub vps: VpsName,
+    #[serde(rename = "vps")]
+    pub server: ServerName,
     pub taken_at: Time,
     pub age_seconds: u64,
     /// Before this time the source cannot displace the point.
@@ -150,7 +151,8 @@ pub struct SiteTasksStarted {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct TakeoverChange {
-    pub vps: VpsName,
+    #[serde(rename = "vps")]
+    pub server: ServerName,
     pub former_name: Option<String>,
     pub former_mac: Option<String>,
     pub former_addresses: Vec<String>,
@@ -216,8 +218,8 @@ pub struct PutSiteNetwork {
 #[serde(deny_unknown_fields)]
 pub struct PostSiteServers {
     /// The servers, by their ids here or their names at the source.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub vps: Vec<String>,
+    #[serde(rename = "vps", default, skip_serializing_if = "Vec::is_empty")]
+    pub servers: Vec<String>,
     /// Whether all servers are meant.
     #[serde(default, skip_serializing_if = "is_false")]
     pub all: bool,
@@ -232,8 +234,8 @@ pub struct PostSiteServers {
 #[serde(deny_unknown_fields)]
 pub struct PostSiteTakeover {
     /// The servers, by their ids here or their names at the source.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub vps: Vec<String>,
+    #[serde(rename = "vps", default, skip_serializing_if = "Vec::is_empty")]
+    pub servers: Vec<String>,
     /// Whether all servers are meant.
     #[serde(default, skip_serializing_if = "is_false")]
     pub all: bool,

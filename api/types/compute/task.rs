@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, PhonesBack, PointCheck, VpsName, VpsProblem, VpsStop};
+use super::{Cause, PhonesBack, PointCheck, ServerName, ServerProblem, ServerStop};
 use crate::Time;
 use crate::cluster::HostName;
 
 /// A task that works on a virtual server, adds an image, or makes a pool.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsTask {
+#[serde(rename = "VpsTask", default)]
+pub struct Task {
     pub id: String,
     pub kind: TaskKind,
     /// The state of the task. The changes of a failed or cancelled task are rolled back.
@@ -20,7 +20,8 @@ pub struct VpsTask {
     pub can_cancel: bool,
     /// Whether the task is a failover: a takeover that the cluster has started by itself.
     pub automatic: bool,
-    pub vps: Option<VpsName>,
+    #[serde(rename = "vps")]
+    pub server: Option<ServerName>,
     /// The name of the image that the task adds.
     pub image: Option<String>,
     /// The label of the snapshot that the task takes. A rollback keeps the replaced data under it.
@@ -64,7 +65,7 @@ pub struct VpsTask {
     /// What `fallback_reason` says, if that has a code.
     pub fallback: Option<Cause<FallbackCode>>,
     pub resumed_from: u64,
-    pub stop: Option<VpsStop>,
+    pub stop: Option<ServerStop>,
     /// Whether the task moves a virtual machine while it runs.
     pub live: bool,
     /// Whether it is a move or a takeover within a shared pool, which copies and loses nothing.
@@ -82,7 +83,7 @@ pub struct VpsTask {
     pub check: Option<PointCheck>,
     /// For a takeover: the other server that already uses the recovery point's MAC address.
     pub mac_held_by: Option<String>,
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
     pub by: String,
     pub cancelled_by: Option<String>,
     pub started_at: Time,
@@ -124,15 +125,16 @@ pub struct IdleWait {
 /// The response to a request that starts a task: the ids of the task and of its server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsTaskStarted {
+#[serde(rename = "VpsTaskStarted", default)]
+pub struct StartedTask {
     pub log_index: u64,
     pub task: Option<String>,
-    pub vps: Option<String>,
+    #[serde(rename = "vps")]
+    pub server: Option<String>,
     /// The task's state at the time of the answer. With `wait` it may have ended.
     pub state: Option<TaskState>,
     /// Why the task has failed.
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
     /// After an import or a restore: the settings in the manifest that the server has not got, since
     /// they would loosen a guard, such as `address_filter`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -163,10 +165,10 @@ pub struct MovedIn {
 /// The response to the creation of a server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsCreated {
+#[serde(rename = "VpsCreated", default)]
+pub struct ServerCreated {
     #[serde(flatten)]
-    pub started: VpsTaskStarted,
+    pub started: StartedTask,
     /// The accounts of a server from the template asterisk or kamailio. The API shows their
     /// passwords only here.
     pub accounts: Vec<NewSipAccount>,

@@ -7,8 +7,8 @@ use crate::Time;
 /// The account of a server's test calls, and the last calls that were made with it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsTestCalls {
+#[serde(rename = "VpsTestCalls", default)]
+pub struct ServerTestCalls {
     pub mode: TestCallMode,
     /// Null unless the mode is `account`.
     pub account: Option<String>,
@@ -53,8 +53,8 @@ pub struct TestCall {
 /// Chooses the account of a server's test calls. The mode `account` needs the three other members.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PutVpsTestCall {
+#[serde(rename = "PutVpsTestCall", deny_unknown_fields)]
+pub struct PutServerTestCall {
     pub mode: TestCallMode,
     /// Such as `199`, or `199@pbx.example.com` if the system needs a domain.
     #[serde(skip_serializing_if = "Option::is_none")]

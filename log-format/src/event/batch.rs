@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Actor, ApiTokenId, Fields, Problem};
-use crate::ids::{BatchId, HostId, JobId, RunId, UserId, VpsId};
+use crate::ids::{BatchId, HostId, JobId, RunId, UserId, ServerId};
 
 named! {
     /// What a batch does with each of its servers.
@@ -46,7 +46,7 @@ pub struct BatchOrdered {
     /// The work.
     pub work: BatchWork,
     /// The servers, in the order of their turns.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
     /// Who has asked.
     pub by: Actor,
     /// The user whose rights each turn has; `None`: a host's own administrator.
@@ -87,7 +87,8 @@ pub enum BatchItemState {
 #[serde(rename = "Turn")]
 pub struct BatchItem {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The job that does its work, if one does.
     pub job: Option<JobId>,
     /// How far it is.

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Subject, VpsOption, VpsSpec};
-use crate::ids::{JobId, VpsId};
+use super::{Fields, Subject, ServerOption, ServerSpec};
+use crate::ids::{JobId, ServerId};
 
 /// The provider has set limits for one server of a customer, or for all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,9 +11,10 @@ pub struct LimitsImposed {
     /// The customer's partition.
     pub partition: String,
     /// The server; `None`: every server of the partition.
-    pub vps: Option<VpsId>,
+    #[serde(rename = "vps")]
+    pub server: Option<ServerId>,
     /// The limits that were named. One with its default value is lifted.
-    pub limits: Vec<VpsOption>,
+    pub limits: Vec<ServerOption>,
     /// The grace period that the provider has given the server.
     pub grace_seconds: Option<u32>,
 }
@@ -21,7 +22,7 @@ pub struct LimitsImposed {
 impl LimitsImposed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("partition", &self.partition);
-        out.list("id", self.vps.iter());
+        out.list("id", self.server.iter());
         out.list("limits", self.limits.iter().map(|limit| format!("{}/{limit}", limit.name())));
         out.list("grace_seconds", self.grace_seconds.iter());
     }
@@ -60,15 +61,16 @@ impl VolumeMeasured {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerRemembered {
     /// The server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Its settings.
-    pub profile: VpsSpec,
+    pub profile: ServerSpec,
 }
 
 impl ServerRemembered {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("vps", &self.profile.name);
-        out.word("id", self.vps);
+        out.word("id", self.server);
         out.string("partition", &self.profile.partition);
     }
 }

@@ -9,7 +9,7 @@ use crate::time::Timestamp;
 
 /// The deletion of a server, which ends in the same entry, can be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsKept {
+pub struct ServerKept {
     /// The server.
     pub subject: Subject,
     /// The snapshot with its newest data.
@@ -18,7 +18,7 @@ pub struct VpsKept {
     pub until: Timestamp,
 }
 
-impl VpsKept {
+impl ServerKept {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("point", self.point);
@@ -28,14 +28,14 @@ impl VpsKept {
 
 /// A deleted server comes back under its id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsUndeleted {
+pub struct ServerUndeleted {
     /// The server.
     pub subject: Subject,
     /// Its epoch from now on.
     pub epoch: Epoch,
 }
 
-impl VpsUndeleted {
+impl ServerUndeleted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("epoch", self.epoch);
@@ -57,14 +57,14 @@ named! {
 
 /// The deletion of a server cannot be undone any more.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsPurged {
+pub struct ServerPurged {
     /// The server.
     pub subject: Subject,
     /// The reason.
     pub cause: PurgeCause,
 }
 
-impl VpsPurged {
+impl ServerPurged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("cause", self.cause.name());

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Fields, Mac, Sealed, Subject};
-use crate::ids::{Epoch, HostId, VpsId};
+use crate::ids::{Epoch, HostId, ServerId};
 
 named! {
     /// What keeps the servers of a network on the wire.
@@ -120,7 +120,7 @@ named! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceStageSet {
     /// The servers, at most [`Self::MAX`].
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
     /// The stage.
     pub stage: FenceStage,
 }
@@ -141,7 +141,7 @@ pub struct ServersAsked {
     /// The host that asks.
     pub host: HostId,
     /// The servers, at most [`FenceStageSet::MAX`].
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
     /// Whether they answer; `None`: the host no longer knows.
     pub answer: Option<bool>,
 }
@@ -156,7 +156,7 @@ impl ServersAsked {
 
 /// A person has started a server from its recovery point on a host that was alone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsRanAlone {
+pub struct ServerRanAlone {
     /// The server.
     pub subject: Subject,
     /// That host.
@@ -165,7 +165,7 @@ pub struct VpsRanAlone {
     pub epoch: Epoch,
 }
 
-impl VpsRanAlone {
+impl ServerRanAlone {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("host", self.host);

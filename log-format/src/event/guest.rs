@@ -65,14 +65,14 @@ impl GuestAccess {
 
 /// A user was let into a virtual server. The access begins only after this event is committed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsEntered {
+pub struct ServerEntered {
     /// The virtual server.
     pub subject: Subject,
     /// What the user does there.
     pub access: GuestAccess,
 }
 
-impl VpsEntered {
+impl ServerEntered {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("access", self.access.name());

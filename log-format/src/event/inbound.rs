@@ -9,7 +9,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{PortRange, Protocol, VpsOption, VpsSpec};
+use super::{PortRange, Protocol, ServerOption, ServerSpec};
 
 /// Those that a port is open to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -153,9 +153,9 @@ impl Display for InboundPorts {
     }
 }
 
-impl VpsSpec {
+impl ServerSpec {
     /// Who may reach which of the server's ports.
     pub fn ports(&self) -> &InboundPorts {
-        VpsOption::ports(&self.options).unwrap_or(InboundPorts::OPEN)
+        ServerOption::ports(&self.options).unwrap_or(InboundPorts::OPEN)
     }
 }

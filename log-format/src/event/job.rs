@@ -8,7 +8,7 @@ use super::{
     Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop,
     StoreKind, Subject, Transfer,
 };
-use crate::ids::{BatchId, Epoch, ImageId, JobId, RecoveryPointId, RunId, VpsId};
+use crate::ids::{BatchId, Epoch, ImageId, JobId, RecoveryPointId, RunId, ServerId};
 
 /// What a new virtual server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,12 +43,12 @@ pub enum JobKind {
     /// Clone a virtual server.
     Clone {
         /// The server that is cloned.
-        original: VpsId,
+        original: ServerId,
     },
     /// Make a virtual server from a recovery point.
     Restore {
         /// The server from which the recovery point was taken.
-        of: VpsId,
+        of: ServerId,
         /// The recovery point or backup.
         point: RecoveryPointId,
     },
@@ -579,7 +579,8 @@ pub struct Leftover {
     /// The host and pool that may hold the data.
     pub place: PoolRef,
     /// The virtual server to which the data belongs.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The volume or snapshot to remove.
     pub remains: LeftoverKind,
 }
@@ -587,7 +588,7 @@ pub struct Leftover {
 impl Leftover {
     fn list_fields(&self, out: &mut Fields) {
         self.place.list_fields(out);
-        out.word("id", self.vps);
+        out.word("id", self.server);
         match self.remains {
             LeftoverKind::Volume(epoch)
             | LeftoverKind::Diverged(epoch, _)

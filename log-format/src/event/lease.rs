@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Fields;
-use crate::ids::{HostId, VpsId};
+use crate::ids::{HostId, ServerId};
 
 /// Why a host renews no leases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ impl LeasePolicySet {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeasesWaived {
     /// The servers, at most [`Self::MAX`].
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
     /// Whether the servers may run without a lease.
     pub is_waived: bool,
 }

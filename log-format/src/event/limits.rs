@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{Fields, Mac, PoolRef, VpsOption};
+use super::{Fields, Mac, PoolRef, ServerOption};
 use crate::ids::HostId;
 
 /// The most processes and threads of a container that has no limit of its own. Asterisk takes two
@@ -25,7 +25,7 @@ impl Display for Swap {
     }
 }
 
-impl VpsOption {
+impl ServerOption {
     /// The most processes and threads of a container with these options.
     pub fn process_limit(options: &[Self]) -> u32 {
         Self::processes(options).copied().unwrap_or(DEFAULT_PROCESSES)

@@ -70,7 +70,7 @@ mod update;
 mod usage;
 mod user;
 mod versions;
-mod vps;
+mod server;
 
 // Whole modules, so that a new event needs no line here.
 pub use access::*;
@@ -134,7 +134,7 @@ pub use update::*;
 pub use usage::*;
 pub use user::*;
 pub use versions::*;
-pub use vps::*;
+pub use server::*;
 
 use fields::Fields;
 

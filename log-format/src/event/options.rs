@@ -10,19 +10,19 @@ use thiserror::Error;
 use super::named::named;
 use super::{
     AddressFilter, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, HomeCountry, InboundPorts,
-    OtherServers, OwnFailover, Reachability, HealthCheckSetting, Swap, TollStop, TrunkPrefixes, Trunks, VpsSpec,
+    OtherServers, OwnFailover, Reachability, HealthCheckSetting, Swap, TollStop, TrunkPrefixes, Trunks, ServerSpec,
 };
-use crate::ids::{Level, VpsId};
+use crate::ids::{Level, ServerId};
 
-macro_rules! vps_options {
+macro_rules! server_options {
     ($( $(#[$about:meta])* $variant:ident($value:ty) = $name:ident, level $level:literal; )+) => {
         /// An option of a virtual server, with its value.
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-        pub enum VpsOption {
+        pub enum ServerOption {
             $( $(#[$about])* $variant($value), )+
         }
 
-        impl VpsOption {
+        impl ServerOption {
             /// The name in API, console and command line.
             pub const fn name(&self) -> &'static str {
                 match self { $( Self::$variant(_) => stringify!($name), )+ }
@@ -50,7 +50,7 @@ macro_rules! vps_options {
             )+
         }
 
-        impl Display for VpsOption {
+        impl Display for ServerOption {
             fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
                 match self { $( Self::$variant(value) => value.fmt(out), )+ }
             }
@@ -59,7 +59,7 @@ macro_rules! vps_options {
 }
 
 // Add new options only at the end: the log encodes an option by its position.
-vps_options! {
+server_options! {
     /// The server's CPU limit, as a number of processors.
     Cpus(Cpus) = cpus, level 7;
     /// The guest's time zone, such as `Europe/Berlin`.
@@ -119,7 +119,7 @@ vps_options! {
     TollStop(TollStop) = toll_stop, level 18;
 }
 
-impl VpsOption {
+impl ServerOption {
     /// Whether it says which numbers the server may call.
     pub const fn is_about_tolls(&self) -> bool {
         matches!(self, Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_))
@@ -139,9 +139,9 @@ impl VpsOption {
     }
 }
 
-impl VpsSpec {
+impl ServerSpec {
     /// Sets an option in place of its former value.
-    pub fn set(&mut self, option: VpsOption) {
+    pub fn set(&mut self, option: ServerOption) {
         self.options.retain(|other| other.name() != option.name());
         self.options.extend((!option.is_default()).then_some(option));
         self.options.sort();
@@ -149,22 +149,22 @@ impl VpsSpec {
 
     /// The place of the server in a failover and at a boot of its host: a higher one comes first.
     pub fn priority(&self) -> u32 {
-        VpsOption::priority(&self.options).copied().unwrap_or_default()
+        ServerOption::priority(&self.options).copied().unwrap_or_default()
     }
 
     /// Whether the server may begin SIP with others than its own phones.
     pub fn trunks(&self) -> Trunks {
-        VpsOption::trunks(&self.options).copied().unwrap_or_default()
+        ServerOption::trunks(&self.options).copied().unwrap_or_default()
     }
 
     /// Whether its calls to foreign and premium numbers are stopped.
     pub fn is_home_only(&self) -> bool {
-        VpsOption::home_only(&self.options).is_some()
+        ServerOption::home_only(&self.options).is_some()
     }
 
     /// The destinations that a burst of calls has closed to it.
     pub fn toll_stop(&self) -> Option<&TollStop> {
-        VpsOption::toll_stop(&self.options)
+        ServerOption::toll_stop(&self.options)
     }
 
     /// Whether any of its calls are stopped for their destination.
@@ -174,49 +174,49 @@ impl VpsSpec {
 
     /// The prefixes that were set for its trunks.
     pub fn trunk_prefixes(&self) -> &[String] {
-        VpsOption::trunk_prefixes(&self.options).map_or(&[], |prefixes| &prefixes.0)
+        ServerOption::trunk_prefixes(&self.options).map_or(&[], |prefixes| &prefixes.0)
     }
 
     /// The country that was set as its home.
     pub fn home_country(&self) -> Option<Country> {
-        VpsOption::home_country(&self.options)?.0
+        ServerOption::home_country(&self.options)?.0
     }
 
     /// The countries that it may always call, without those of its customer.
     pub fn always_call(&self) -> &[Country] {
-        VpsOption::always_call(&self.options).map_or(&[], |countries| &countries.0)
+        ServerOption::always_call(&self.options).map_or(&[], |countries| &countries.0)
     }
 
     /// How often the server is copied to another host.
     pub fn copy_every(&self) -> ReplicationInterval {
-        VpsOption::copy_every(&self.options).copied().unwrap_or_default()
+        ServerOption::copy_every(&self.options).copied().unwrap_or_default()
     }
 
     /// Whether the server fails over.
     pub fn failover(&self) -> OwnFailover {
-        VpsOption::failover(&self.options).copied().unwrap_or_default()
+        ServerOption::failover(&self.options).copied().unwrap_or_default()
     }
 
     /// Where the server is backed up.
     pub fn backup(&self) -> &BackupTarget {
-        VpsOption::backup(&self.options).unwrap_or(&BackupTarget::Default)
+        ServerOption::backup(&self.options).unwrap_or(&BackupTarget::Default)
     }
 
     /// The servers that it names as those to stay apart from.
-    pub fn apart_from(&self) -> &[VpsId] {
-        VpsOption::apart_from(&self.options).map_or(&[], |others| &others.0)
+    pub fn apart_from(&self) -> &[ServerId] {
+        ServerOption::apart_from(&self.options).map_or(&[], |others| &others.0)
     }
 
     /// The servers that it names as those to stay together with.
-    pub fn together_with(&self) -> &[VpsId] {
-        VpsOption::together_with(&self.options).map_or(&[], |others| &others.0)
+    pub fn together_with(&self) -> &[ServerId] {
+        ServerOption::together_with(&self.options).map_or(&[], |others| &others.0)
     }
 
     /// The options that the engine service applies. The host keeps the others to itself.
-    pub fn engine_options(&self) -> impl Iterator<Item = &VpsOption> {
-        let is_of_host = |option: &VpsOption| {
-            matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Priority(_))
-                || matches!(option, VpsOption::Reachability(_))
+    pub fn engine_options(&self) -> impl Iterator<Item = &ServerOption> {
+        let is_of_host = |option: &ServerOption| {
+            matches!(option, ServerOption::Check(_) | ServerOption::RestartWhenSilent(_) | ServerOption::Priority(_))
+                || matches!(option, ServerOption::Reachability(_))
                 || option.is_about_safety()
                 || (option.is_about_tolls() && !self.stops_tolls())
         };

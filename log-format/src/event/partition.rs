@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::{AddressList, Fields, GeoProtection, Text};
-use crate::ids::VpsId;
+use crate::ids::ServerId;
 use crate::time::Timestamp;
 
 /// A partition allows or denies an address or a network at its own systems. This replaces its entry
@@ -132,7 +132,7 @@ pub struct PartitionSuspended {
     /// The provider's reason; may be empty.
     pub reason: String,
     /// The servers that start when it is resumed.
-    pub running: Vec<VpsId>,
+    pub running: Vec<ServerId>,
     /// Whether the cluster goes on to remove the partition with all that it has.
     pub is_removed: bool,
 }

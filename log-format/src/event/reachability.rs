@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Forward, Subject, VpsOption, VpsSpec};
+use super::{Fields, Forward, Subject, ServerOption, ServerSpec};
 use crate::ids::HostId;
 
 /// The address at which a server is reached through forwards.
@@ -78,22 +78,22 @@ impl fmt::Display for Reachability {
     }
 }
 
-impl VpsSpec {
+impl ServerSpec {
     /// The server's forwards and the names of its certificate.
     pub fn reachability(&self) -> &Reachability {
-        VpsOption::reachability(&self.options).unwrap_or(Reachability::NONE)
+        ServerOption::reachability(&self.options).unwrap_or(Reachability::NONE)
     }
 
     /// Changes them.
     pub fn change_reachability(&mut self, change: impl FnOnce(&mut Reachability)) {
         let mut own = self.reachability().clone();
         change(&mut own);
-        self.set(VpsOption::Reachability(own));
+        self.set(ServerOption::Reachability(own));
     }
 
     /// Takes them out.
     pub fn drop_reachability(&mut self) {
-        self.options.retain(|option| !matches!(option, VpsOption::Reachability(_)));
+        self.options.retain(|option| !matches!(option, ServerOption::Reachability(_)));
     }
 }
 

@@ -202,14 +202,14 @@ impl RecordCarried {
 
 /// A server that was added in the same entry has its volume already, in an adopted pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsAdopted {
+pub struct ServerAdopted {
     /// The virtual server.
     pub subject: Subject,
     /// The server's epoch. Its engine service may remember those of the former cluster.
     pub epoch: Epoch,
 }
 
-impl VpsAdopted {
+impl ServerAdopted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("epoch", self.epoch);

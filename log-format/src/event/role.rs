@@ -28,19 +28,19 @@ named! {
         /// Add and remove hosts and authorities. A host that votes has every right.
         HostMembers = "host.members",
         /// See virtual servers, their networks, tasks and recovery points.
-        VpsRead = "vps.read",
+        ServerRead = "vps.read",
         /// Start and stop virtual servers.
-        VpsOperate = "vps.operate",
+        ServerOperate = "vps.operate",
         /// Create, clone, restore, change and delete virtual servers.
-        VpsEdit = "vps.edit",
+        ServerEdit = "vps.edit",
         /// Run commands in virtual servers, read their output, and copy files in and out.
-        VpsEnter = "vps.enter",
+        ServerEnter = "vps.enter",
         /// See calls, their quality and their SIP messages.
         CallsRead = "calls.read",
         /// Move virtual servers, take them over, and drill that.
-        VpsTakeover = "vps.takeover",
+        ServerTakeover = "vps.takeover",
         /// Take a virtual server over without waiting for its host.
-        VpsTakeoverForce = "vps.takeover.force",
+        ServerTakeoverForce = "vps.takeover.force",
         /// Add pools and networks, and use images, which are files of a host.
         StorageEdit = "storage.edit",
         /// Change and run replication jobs and backup jobs, and remove recovery points.

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Fields;
-use crate::ids::{HostId, RunId, VpsId};
+use crate::ids::{HostId, RunId, ServerId};
 use crate::time::Timestamp;
 
 /// The jobs that follow the defaults each begin a run, with those of these servers that they copy.
@@ -17,7 +17,7 @@ pub struct RoundClaimed {
     /// The time on the leader's clock.
     pub at: Timestamp,
     /// The servers that are due.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
 }
 
 impl RoundClaimed {
@@ -35,7 +35,7 @@ pub struct RoutinesBegun {
     /// The time on the leader's clock. The copies hold all that was written before it.
     pub at: Timestamp,
     /// The servers.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
 }
 
 impl RoutinesBegun {
@@ -49,15 +49,15 @@ impl RoutinesBegun {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoutinesAdvanced {
     /// These servers still have the data of their newest recovery points, which count as new.
-    pub unchanged: Vec<VpsId>,
+    pub unchanged: Vec<ServerId>,
     /// These may have changed, so their hosts take snapshots and send them.
-    pub changed: Vec<VpsId>,
+    pub changed: Vec<ServerId>,
     /// These have a new recovery point. The points that it displaces are spent.
-    pub copied: Vec<VpsId>,
+    pub copied: Vec<ServerId>,
     /// The bytes that were sent of each of those.
     pub bytes: Vec<u32>,
     /// The routine copies of these are given up. Their runs copy them with tasks.
-    pub dropped: Vec<VpsId>,
+    pub dropped: Vec<ServerId>,
 }
 
 impl RoutinesAdvanced {
@@ -77,7 +77,7 @@ pub struct SpentPointsRemoved {
     /// The host.
     pub host: HostId,
     /// For each, its spent snapshot on that host which is first by pool and id.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
 }
 
 impl SpentPointsRemoved {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{FailoverMode, Fields};
-use crate::ids::VpsId;
+use crate::ids::ServerId;
 
 /// How often a server is copied to another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ impl Display for BackupTarget {
 
 /// Other servers that an option names, sorted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub struct OtherServers(pub Vec<VpsId>);
+pub struct OtherServers(pub Vec<ServerId>);
 
 impl OtherServers {
     /// The most servers that an option names.
@@ -128,7 +128,7 @@ impl OtherServers {
 
 impl Display for OtherServers {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        out.write_str(&Vec::from_iter(self.0.iter().map(VpsId::to_string)).join("+"))
+        out.write_str(&Vec::from_iter(self.0.iter().map(ServerId::to_string)).join("+"))
     }
 }
 
@@ -208,7 +208,7 @@ pub struct ChoicesFound {
     /// Whether the scope of blocks was set.
     pub has_block_scope: bool,
     /// The servers whose restart after a silence was set, at most [`Self::MAX_SERVERS`].
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
 }
 
 impl ChoicesFound {

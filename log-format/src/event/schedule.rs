@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, PoolRef, Rate, VpsSpec};
-use crate::ids::{HostId, RecoveryPointId, RunId, VpsId};
+use super::{Fields, PoolRef, Rate, ServerSpec};
+use crate::ids::{HostId, RecoveryPointId, RunId, ServerId};
 use crate::time::Timestamp;
 
 /// Why a snapshot is kept.
@@ -48,7 +48,8 @@ impl SnapshotPurpose {
 #[serde(rename = "Point")]
 pub struct RecoveryPoint {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The snapshot.
     pub id: RecoveryPointId,
     /// The host and pool that hold the snapshot.
@@ -59,7 +60,7 @@ pub struct RecoveryPoint {
     /// When the snapshot was taken.
     pub taken_at: Timestamp,
     /// The server's settings when the snapshot was taken.
-    pub profile: VpsSpec,
+    pub profile: ServerSpec,
 }
 
 /// A snapshot is complete in a pool, and is kept there.
@@ -71,9 +72,9 @@ pub struct RecoveryPointKept {
 
 impl RecoveryPointKept {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let RecoveryPoint { vps, id, place, purpose, taken_at, profile } = &self.point;
+        let RecoveryPoint { server, id, place, purpose, taken_at, profile } = &self.point;
         out.string("vps", &profile.name);
-        out.word("id", vps);
+        out.word("id", server);
         out.word("point", id);
         place.list_fields(out);
         out.word("kept_as", purpose.name());
@@ -199,7 +200,7 @@ pub enum Selection {
     /// The servers of the partition with this name.
     Partition(String),
     /// The servers with these ids.
-    Listed(Vec<VpsId>),
+    Listed(Vec<ServerId>),
 }
 
 /// A replication job or a backup job.
@@ -331,7 +332,7 @@ pub struct RunClaimed {
     /// Why the run is skipped; `None`: it runs.
     pub skip: Option<SkipReason>,
     /// The virtual servers that the run copies, in order.
-    pub servers: Vec<VpsId>,
+    pub servers: Vec<ServerId>,
 }
 
 impl RunClaimed {

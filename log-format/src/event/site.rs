@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Fields, Nic, PoolRef, Problem, Sealed, Subject, Trunks};
-use crate::ids::{HostId, PairingId, RecoveryPointId, VpsId};
+use crate::ids::{HostId, PairingId, RecoveryPointId, ServerId};
 use crate::time::Timestamp;
 
 /// Another cluster with which this one is paired.
@@ -58,9 +58,9 @@ impl Site {
     }
 
     /// Turns a server's id at the source into its id at the site, and back.
-    pub fn other_id(&self, vps: VpsId) -> VpsId {
-        let mixed = u128::from_be_bytes(vps.get()) ^ u128::from_be_bytes(self.id.get());
-        VpsId::new(mixed.to_be_bytes())
+    pub fn other_id(&self, server: ServerId) -> ServerId {
+        let mixed = u128::from_be_bytes(server.get()) ^ u128::from_be_bytes(self.id.get());
+        ServerId::new(mixed.to_be_bytes())
     }
 }
 
@@ -126,7 +126,8 @@ pub struct SitePointExpected {
     /// The source's name.
     pub site: String,
     /// The server, by its id in this cluster.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The recovery point.
     pub point: RecoveryPointId,
     /// The pool that receives it.
@@ -136,7 +137,7 @@ pub struct SitePointExpected {
 impl SitePointExpected {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("site", &self.site);
-        out.word("id", self.vps);
+        out.word("id", self.server);
         out.word("point", self.point);
         self.place.list_fields(out);
     }
@@ -146,7 +147,8 @@ impl SitePointExpected {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SitePointReceived {
     /// The server, by its id in this cluster.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The recovery point.
     pub point: RecoveryPointId,
     /// When it arrived, by this cluster's clock.
@@ -159,7 +161,7 @@ pub struct SitePointReceived {
 
 impl SitePointReceived {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("id", self.vps);
+        out.word("id", self.server);
         out.word("point", self.point);
         out.word("at", self.at);
         out.word("bytes", self.bytes);
@@ -252,7 +254,7 @@ pub struct SettingsAtSource {
     /// Whether the server may use its trunks.
     pub trunks: Trunks,
     /// The first server that had this one's data, before any restore or import.
-    pub ancestor: VpsId,
+    pub ancestor: ServerId,
 }
 
 /// A source has told its site the state of a server.
@@ -261,7 +263,8 @@ pub struct SourceServerSet {
     /// The source's name.
     pub site: String,
     /// The server, by its id in this cluster.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Its state at the source.
     pub state: SourceState,
     /// Its settings there; `None`: they stay as they were last told.
@@ -273,7 +276,7 @@ pub struct SourceServerSet {
 impl SourceServerSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("site", &self.site);
-        out.word("id", self.vps);
+        out.word("id", self.server);
         out.word("state", self.state.name());
         if let Some(settings) = &self.settings {
             out.string("vps", &settings.name);
@@ -308,14 +311,14 @@ impl PowerAtSiteSet {
 
 /// A new server is made from the archive of another one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsImported {
+pub struct ServerImported {
     /// The new server.
     pub subject: Subject,
     /// The server that was exported, by its id in this cluster if it has one.
-    pub original: VpsId,
+    pub original: ServerId,
 }
 
-impl VpsImported {
+impl ServerImported {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("original", self.original);

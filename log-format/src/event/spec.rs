@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::named::named;
-use super::{AddressFilter, AllowedAddress, EngineKind, Fields, Mac, Rule, RuleMode, VpsOption};
+use super::{AddressFilter, AllowedAddress, EngineKind, Fields, Mac, Rule, RuleMode, ServerOption};
 
 /// An address of a virtual server, which no other server has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +69,8 @@ pub struct OwnRules {
 
 /// The settings of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsSpec {
+#[serde(rename = "VpsSpec")]
+pub struct ServerSpec {
     /// The server's name, unique in the cluster.
     pub name: String,
     /// The partition (tenant) that owns the server.
@@ -91,10 +92,10 @@ pub struct VpsSpec {
     /// The server's overrides of the cluster's protection rules.
     pub rules: OwnRules,
     /// The options that differ from their default: sorted, one of each kind.
-    pub options: Vec<VpsOption>,
+    pub options: Vec<ServerOption>,
 }
 
-impl VpsSpec {
+impl ServerSpec {
     /// The most network cards that one server can have.
     pub const MAX_NICS: usize = 8;
     /// Maximum addresses of one server, on all its cards together.
@@ -112,12 +113,12 @@ impl VpsSpec {
 
     /// What happens to packets that the server sends with a foreign address.
     pub fn address_filter(&self) -> AddressFilter {
-        VpsOption::address_filter(&self.options).copied().unwrap_or_default()
+        ServerOption::address_filter(&self.options).copied().unwrap_or_default()
     }
 
     /// The further addresses with which the server may send.
     pub fn allowed_addresses(&self) -> &[AllowedAddress] {
-        VpsOption::allowed_addresses(&self.options).map_or(&[], |allowed| &allowed.0)
+        ServerOption::allowed_addresses(&self.options).map_or(&[], |allowed| &allowed.0)
     }
 
     /// The addresses that are in `self` but not in `other`.

@@ -1,4 +1,4 @@
-//! Schema 1 of the events that hold a [`VpsSpec`]: at most one card with one address, and no
+//! Schema 1 of the events that hold a [`ServerSpec`]: at most one card with one address, and no
 //! options. It is only read.
 //!
 //! Never edit these structs: a test decodes golden files of every schema.
@@ -9,9 +9,9 @@ use serde::Deserialize;
 
 use super::{
     BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, RecoveryPoint, RecoveryPointKept, PoolRef, SnapshotPurpose,
-    VpsAdded, VpsChanged, VpsSpec,
+    ServerAdded, ServerChanged, ServerSpec,
 };
-use crate::ids::{RecoveryPointId, VpsId};
+use crate::ids::{RecoveryPointId, ServerId};
 use crate::time::Timestamp;
 
 #[derive(Deserialize)]
@@ -22,7 +22,7 @@ struct Nic1 {
 }
 
 #[derive(Deserialize)]
-struct VpsSpec1 {
+struct ServerSpec1 {
     name: String,
     partition: String,
     engine: EngineKind,
@@ -36,35 +36,38 @@ struct VpsSpec1 {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct VpsAdded1 {
-    vps: VpsId,
-    profile: VpsSpec1,
+pub(crate) struct ServerAdded1 {
+    #[serde(rename = "vps")]
+    server: ServerId,
+    profile: ServerSpec1,
     place: PoolRef,
     is_on: bool,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct VpsChanged1 {
-    vps: VpsId,
-    after: VpsSpec1,
-    before: VpsSpec1,
+pub(crate) struct ServerChanged1 {
+    #[serde(rename = "vps")]
+    server: ServerId,
+    after: ServerSpec1,
+    before: ServerSpec1,
     is_live: bool,
 }
 
 #[derive(Deserialize)]
 pub(crate) struct RecoveryPointKept1 {
-    vps: VpsId,
+    #[serde(rename = "vps")]
+    server: ServerId,
     id: RecoveryPointId,
     place: PoolRef,
     #[serde(rename = "keeper")]
     purpose: SnapshotPurpose,
     taken_at: Timestamp,
-    profile: VpsSpec1,
+    profile: ServerSpec1,
 }
 
-impl From<VpsSpec1> for VpsSpec {
-    fn from(old: VpsSpec1) -> Self {
-        let VpsSpec1 {
+impl From<ServerSpec1> for ServerSpec {
+    fn from(old: ServerSpec1) -> Self {
+        let ServerSpec1 {
             name,
             partition,
             engine,
@@ -98,20 +101,20 @@ impl From<VpsSpec1> for VpsSpec {
     }
 }
 
-impl From<VpsAdded1> for VpsAdded {
-    fn from(VpsAdded1 { vps, profile, place, is_on }: VpsAdded1) -> Self {
-        Self { vps, profile: profile.into(), place, is_on }
+impl From<ServerAdded1> for ServerAdded {
+    fn from(ServerAdded1 { server, profile, place, is_on }: ServerAdded1) -> Self {
+        Self { server, profile: profile.into(), place, is_on }
     }
 }
 
-impl From<VpsChanged1> for VpsChanged {
-    fn from(VpsChanged1 { vps, after, before, is_live }: VpsChanged1) -> Self {
-        Self { vps, after: after.into(), before: before.into(), is_live }
+impl From<ServerChanged1> for ServerChanged {
+    fn from(ServerChanged1 { server, after, before, is_live }: ServerChanged1) -> Self {
+        Self { server, after: after.into(), before: before.into(), is_live }
     }
 }
 
 impl From<RecoveryPointKept1> for RecoveryPointKept {
-    fn from(RecoveryPointKept1 { vps, id, place, purpose, taken_at, profile }: RecoveryPointKept1) -> Self {
-        Self { point: RecoveryPoint { vps, id, place, purpose, taken_at, profile: profile.into() } }
+    fn from(RecoveryPointKept1 { server, id, place, purpose, taken_at, profile }: RecoveryPointKept1) -> Self {
+        Self { point: RecoveryPoint { server, id, place, purpose, taken_at, profile: profile.into() } }
     }
 }

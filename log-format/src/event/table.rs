@@ -403,17 +403,17 @@ events! {
         /// A network was removed.
         0x0c03 NetworkRemoved(NetworkRemoved), schema 1, Audit, level 4;
         /// A virtual server holds its name and addresses.
-        0x0c04 VpsAdded(VpsAdded), schema 2, Audit, level 7;
+        0x0c04 ServerAdded(ServerAdded) as "VpsAdded", schema 2, Audit, level 7;
         /// The settings of a virtual server changed.
-        0x0c05 VpsChanged(VpsChanged), schema 2, Audit, level 7;
+        0x0c05 ServerChanged(ServerChanged) as "VpsChanged", schema 2, Audit, level 7;
         /// A virtual server is to run, or to stand still.
-        0x0c06 VpsPowerSet(VpsPowerSet), schema 1, Audit, level 4;
+        0x0c06 ServerPowerSet(ServerPowerSet) as "VpsPowerSet", schema 1, Audit, level 4;
         /// A host reports the condition of its virtual server.
-        0x0c07 VpsObserved(VpsObserved), schema 1, Control, level 4;
+        0x0c07 ServerObserved(ServerObserved) as "VpsObserved", schema 1, Control, level 4;
         /// A virtual server lives on another host.
-        0x0c08 VpsMoved(VpsMoved), schema 1, Audit, level 4;
+        0x0c08 ServerMoved(ServerMoved) as "VpsMoved", schema 1, Audit, level 4;
         /// A virtual server is gone.
-        0x0c09 VpsRemoved(VpsRemoved), schema 1, Audit, level 4;
+        0x0c09 ServerRemoved(ServerRemoved) as "VpsRemoved", schema 1, Audit, level 4;
         /// A job began.
         0x0c0a JobStarted(JobStarted), schema 1, Audit, level 4;
         /// A step of a job is done.
@@ -457,7 +457,7 @@ events! {
         /// A schedule goes on from a time on the leader's clock.
         0x0c1e SlotsReset(SlotsReset), schema 1, Control, level 5;
         /// A user was let into a virtual server.
-        0x0c1f VpsEntered(VpsEntered), schema 1, Audit, level 8;
+        0x0c1f ServerEntered(ServerEntered) as "VpsEntered", schema 1, Audit, level 8;
         /// A new server gets SSH keys, variables or SIP accounts.
         0x0c20 GuestSetupSealed(GuestSetupSealed), schema 1, Control, level 8;
         /// The name servers or the NAT of a network changed.
@@ -499,7 +499,7 @@ events! {
         /// The cluster's own state is in a repository.
         0x0c33 StateBackedUp(StateBackedUp), schema 1, Control, level 12;
         /// A new server has its volume already, in an adopted pool.
-        0x0c34 VpsAdopted(VpsAdopted), schema 1, Audit, level 12;
+        0x0c34 ServerAdopted(ServerAdopted) as "VpsAdopted", schema 1, Audit, level 12;
         /// A site was invited, paired or changed.
         0x0c35 SiteDefined(SiteDefined), schema 1, Audit, level 12;
         /// A site was removed.
@@ -535,7 +535,7 @@ events! {
         /// A server that a site runs was stopped or started there.
         0x0c45 PowerAtSiteSet(PowerAtSiteSet), schema 1, Control, level 16;
         /// A new server is made from the archive of another one.
-        0x0c46 VpsImported(VpsImported), schema 1, Control, level 16;
+        0x0c46 ServerImported(ServerImported) as "VpsImported", schema 1, Control, level 16;
         /// The provider set limits for a customer's servers.
         0x0c47 LimitsImposed(LimitsImposed), schema 1, Audit, level 16;
         /// A task counts for the quotas of the customer who asked for it.
@@ -609,13 +609,13 @@ events! {
         /// Servers of a host that is not heard answer on the phones' network, or do not.
         0x0c6a ServersAsked(ServersAsked), schema 1, Control, level 17;
         /// A host that was alone has run a server from its recovery point.
-        0x0c6b VpsRanAlone(VpsRanAlone), schema 1, Audit, level 17;
+        0x0c6b ServerRanAlone(ServerRanAlone) as "VpsRanAlone", schema 1, Audit, level 17;
         /// The deletion of a server can be undone for some days.
-        0x0c6c VpsKept(VpsKept), schema 1, Control, level 17;
+        0x0c6c ServerKept(ServerKept) as "VpsKept", schema 1, Control, level 17;
         /// A deleted server comes back.
-        0x0c6d VpsUndeleted(VpsUndeleted), schema 1, Audit, level 17;
+        0x0c6d ServerUndeleted(ServerUndeleted) as "VpsUndeleted", schema 1, Audit, level 17;
         /// The deletion of a server cannot be undone any more.
-        0x0c6e VpsPurged(VpsPurged), schema 1, Audit, level 17;
+        0x0c6e ServerPurged(ServerPurged) as "VpsPurged", schema 1, Audit, level 17;
         /// The removal of a partition can be undone for some days.
         0x0c6f PartitionKept(PartitionKept), schema 1, Control, level 17;
         /// A removed partition comes back.

@@ -1,7 +1,7 @@
 //! The level that a cluster needs for an event, which follows from the event's value. See
 //! docs/internals/versions.md.
 
-use super::{ComputeEvent, Event, Output, RuleMode, SettingChange, SettingsEvent, Step, VpsSpec};
+use super::{ComputeEvent, Event, Output, RuleMode, SettingChange, SettingsEvent, Step, ServerSpec};
 use crate::codec::ERASED;
 use crate::ids::Level;
 
@@ -144,9 +144,9 @@ impl Event {
     fn level_of_variants(&self) -> Option<Level> {
         match self {
             Self::Compute(event) => match &**event {
-                ComputeEvent::VpsAdded(added) => added.profile.level(),
+                ComputeEvent::ServerAdded(added) => added.profile.level(),
                 ComputeEvent::ServerRemembered(known) => known.profile.level(),
-                ComputeEvent::VpsChanged(changed) => changed.before.level().max(changed.after.level()),
+                ComputeEvent::ServerChanged(changed) => changed.before.level().max(changed.after.level()),
                 ComputeEvent::RecoveryPointKept(kept) => kept.point.profile.level(),
                 ComputeEvent::PartitionTollsSet(set) => set.mode?.level(),
                 ComputeEvent::JobPlanned(planned) => {
@@ -167,7 +167,7 @@ impl Event {
     }
 }
 
-impl VpsSpec {
+impl ServerSpec {
     /// The highest level among its options and the modes of its rules.
     fn level(&self) -> Option<Level> {
         let of_modes = self.rules.modes.iter().filter_map(|(_, mode)| mode.level());

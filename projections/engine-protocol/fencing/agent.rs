@@ -16,7 +16,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use log_format::event::Mac;
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 
 use self::sip_checks::{SipChecks, ServerStatus};
 use self::source_side::SourceSide;
@@ -65,7 +65,7 @@ pub enum Frame {
     /// An IP packet that the bridge forwards back to the port, through the host's firewall.
     Loop,
     /// A signed broadcast about the servers of a host.
-    NoticeKind(NoticeKind, HostId, Vec<(VpsId, Epoch)>),
+    NoticeKind(NoticeKind, HostId, Vec<(ServerId, Epoch)>),
     /// A signed broadcast of a host whose gateway does not answer.
     Doubt(HostId),
     /// Its signed answer.
@@ -83,9 +83,9 @@ pub enum AgentAction {
     /// Send a frame on the network with this name.
     Send(String, Frame),
     /// Let a server's lease count from this time.
-    Renew(VpsId, Duration),
+    Renew(ServerId, Duration),
     /// Let the kernel ignore the claims up to this epoch.
-    Confirm(VpsId, Epoch),
+    Confirm(ServerId, Epoch),
     /// Send an OPTIONS request from the host's own address.
     AskSip(SipTarget),
 }
@@ -94,7 +94,7 @@ pub enum AgentAction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalServer {
     /// The server.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// The name of its network.
     pub network: String,
     /// Its address there.
@@ -185,7 +185,7 @@ impl Agent {
         let agent_part = self.agent_part;
         self.agent_part = agent_part.next();
         match agent_part {
-            AgentPart::StandbySide => self.standby_side.ask(|vps| self.sip_checks.has_fallen_silent(vps, now), now),
+            AgentPart::StandbySide => self.standby_side.ask(|server| self.sip_checks.has_fallen_silent(server, now), now),
             AgentPart::SourceSide => self.source_side.ask(held, now),
             AgentPart::SipChecks => self.sip_checks.ask(now),
         }
@@ -243,7 +243,7 @@ impl Agent {
                 let Some(asked_at) = probe.hear_gateway(*mac, now) else { return };
                 // The lease counts from the question, so a late answer gives no extra time.
                 let open = own.filter(|own| own.gate.is_open(now));
-                acts.extend(open.map(|own| AgentAction::Renew(own.vps, asked_at)));
+                acts.extend(open.map(|own| AgentAction::Renew(own.server, asked_at)));
             }
             // A router with proxy ARP answers for any address.
             Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
@@ -253,20 +253,20 @@ impl Agent {
                 self.standby_side.answered(is_meant, AnsweredBy::Server, now);
             }
             Frame::NoticeKind(NoticeKind::Here, host, servers) => {
-                let is_named = |vps| servers.iter().any(|(named, _)| *named == vps);
-                let is_meant = |watched: &WatchedServer| watched.holder == *host && is_named(watched.vps);
+                let is_named = |server| servers.iter().any(|(named, _)| *named == server);
+                let is_meant = |watched: &WatchedServer| watched.holder == *host && is_named(watched.server);
                 self.standby_side.answered(is_meant, AnsweredBy::Agent, now);
             }
             Frame::NoticeKind(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
                 let named =
-                    |own: &'_ LocalServer| servers.iter().find(|(vps, _)| *vps == own.vps).map(|named| named.1);
+                    |own: &'_ LocalServer| servers.iter().find(|(server, _)| *server == own.server).map(|named| named.1);
                 let is_reached = probe.gateway.is_reached(now);
                 let is_here = |own: &&LocalServer| {
                     named(own).filter(|_| *host == self.host).is_some_and(|epoch| {
                         self.source_side.is_here(own, (*notice, epoch), (is_reached, now), acts)
                     })
                 };
-                let here = Vec::from_iter(own.filter(is_here).map(|own| (own.vps, own.gate.epoch)));
+                let here = Vec::from_iter(own.filter(is_here).map(|own| (own.server, own.gate.epoch)));
                 if !here.is_empty() {
                     acts.push(AgentAction::Send(name.to_owned(), Frame::NoticeKind(NoticeKind::Here, self.host, here)));
                 }
@@ -275,9 +275,9 @@ impl Agent {
     }
 
     /// A server has answered an [`Act::AskSip`].
-    pub fn hear_sip(&mut self, vps: VpsId, now: Duration) {
-        if let Some(target) = self.sip_checks.answered(vps, now) {
-            let is_meant = |watched: &WatchedServer| watched.vps == vps && watched.holder == target.holder;
+    pub fn hear_sip(&mut self, server: ServerId, now: Duration) {
+        if let Some(target) = self.sip_checks.answered(server, now) {
+            let is_meant = |watched: &WatchedServer| watched.server == server && watched.holder == target.holder;
             self.standby_side.answered(is_meant, AnsweredBy::Server, now);
         }
     }

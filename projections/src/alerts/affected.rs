@@ -6,7 +6,7 @@ use log_format::event::{Alert, JobKind, RecoveryPoint, Subject};
 use log_format::ids::HostId;
 
 use super::AlertKind;
-use crate::decide::{FailoverHold, Job, OutageReason, Vps};
+use crate::decide::{FailoverHold, Job, OutageReason, Server};
 use crate::read::Hosting;
 
 /// A longer text gives way to the title of its kind.
@@ -96,11 +96,11 @@ pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<
     let host =
         alert.host.filter(|_| is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)));
     let row = |server: &'a Subject| {
-        let vps = host.and(shown.compute.vps(server.id));
-        let (outcome, point) = vps.zip(host).map(|(vps, host)| outcome_of(shown, vps, host)).unzip();
-        let since = vps.and_then(|vps| shown.compute.outage_of(vps)).map_or(alert.since, |(_, since)| since);
+        let server_record = host.and(shown.compute.server(server.id));
+        let (outcome, point) = server_record.zip(host).map(|(server, host)| outcome_of(shown, server, host)).unzip();
+        let since = server_record.and_then(|server| shown.compute.outage_of(server)).map_or(alert.since, |(_, since)| since);
         let since = shown.compute.unanswered_since(server.id).map_or(since, |silent| silent.max(since));
-        let hold = vps.and_then(|vps| shown.compute.failover_of(vps, shown.now)?.err());
+        let hold = server_record.and_then(|server| shown.compute.failover_of(server, shown.now)?.err());
         Affected { server, outcome, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
     };
     let mut rows = Vec::from_iter(alert.servers.iter().map(row));
@@ -130,24 +130,24 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
 }
 
 /// The fate of a server of this host, with the recovery point from which it would start.
-pub(super) fn outcome_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
+pub(super) fn outcome_of<'a>(shown: Hosting<'a>, server: &'a Server, host: HostId) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
     let compute = shown.compute;
-    if vps.place.host != host {
-        return (FailoverOutcome::HasLeft(vps.place.host), None);
+    if server.place.host != host {
+        return (FailoverOutcome::HasLeft(server.place.host), None);
     }
-    let is_leaving = |job: &&Job| job.vps() == Some(vps.id) && compute.is_failover(job);
-    if let Some(job) = compute.takeover_of(vps).or_else(|| compute.open_jobs().find(is_leaving))
+    let is_leaving = |job: &&Job| job.server() == Some(server.id) && compute.is_failover(job);
+    if let Some(job) = compute.takeover_of(server).or_else(|| compute.open_jobs().find(is_leaving))
         && let Some(to) = job.work.target()
     {
         let outcome = if compute.is_failover(job) { FailoverOutcome::FailsOver(to.host) } else { FailoverOutcome::TakenOver(to.host) };
         let point = if let JobKind::Takeover { point, .. } = job.work { Some(point) } else { None };
-        return (outcome, point.and_then(|point| compute.point(vps.id, point, to)));
+        return (outcome, point.and_then(|point| compute.point(server.id, point, to)));
     }
     let (outage, is_leased) =
-        (compute.outage_of(vps).map(|(outage, _)| outage), compute.is_leased(vps) && compute.has_lease(vps));
-    match (compute.failover_of(vps, shown.now), outage, compute.best_recovery(vps)) {
-        (_, None, _) if compute.is_answering(vps.id) => (FailoverOutcome::StaysPluggedIn, None),
-        (_, Some(OutageReason::Host), _) if shown.may_run_on(vps) => (FailoverOutcome::Unknown, None),
+        (compute.outage_of(server).map(|(outage, _)| outage), compute.is_leased(server) && compute.has_lease(server));
+    match (compute.failover_of(server, shown.now), outage, compute.best_recovery(server)) {
+        (_, None, _) if compute.is_answering(server.id) => (FailoverOutcome::StaysPluggedIn, None),
+        (_, Some(OutageReason::Host), _) if shown.may_run_on(server) => (FailoverOutcome::Unknown, None),
         (Some(Ok(at)), Some(OutageReason::Uplink), _) => (FailoverOutcome::FailsOver(at.host), None),
         (Some(Ok(at)), ..) => (FailoverOutcome::FailsOver(at.host), at.point),
         (_, Some(OutageReason::Uplink), _) => (FailoverOutcome::NeedsPerson, None),

@@ -13,7 +13,7 @@ const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let is_needed = |own: &Certificate<'_>| {
-        own.server.is_none_or(|vps| vps.is_on || shown.compute.taken_over_by(vps.id).is_some())
+        own.server.is_none_or(|server| server.is_on || shown.compute.taken_over_by(server.id).is_some())
     };
     for own in shown.compute.certificates().filter(is_needed) {
         let Some(name) = own.names.first() else { continue };

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
+use crate::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Server};
 use crate::times::DAY;
 use log_format::event::{
     Alert, BackupExclusion, Destination, JobOutcome, RecoveryPoint, SnapshotPurpose, SubjectKind,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use super::is_working;
@@ -25,7 +25,7 @@ const AFTERMATH: Duration = Duration::from_secs(60);
 pub(super) fn find(
     shown: Hosting<'_>,
     cluster: &ClusterView,
-    only: Option<&[VpsId]>,
+    only: Option<&[ServerId]>,
     findings: &mut Findings,
 ) {
     for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
@@ -49,22 +49,22 @@ pub(super) fn find(
         let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
         let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there && !is_waiting);
         for (_, kind, trouble) in troubles {
-            let is_displaced = |vps: &Vps| plan.selects(vps) && awaits_copy_after_takeover(shown, vps);
+            let is_displaced = |server: &Server| plan.selects(server) && awaits_copy_after_takeover(shown, server);
             let is_explained = kind == AlertKind::JobEmpty && shown.compute.servers().any(is_displaced);
             // The alert about the site that runs a job's servers stands for these.
-            let mut selected = shown.compute.servers().filter(|vps| plan.selects(vps)).peekable();
-            if selected.peek().is_none() || !selected.all(|vps| is_at_site(shown, vps)) {
+            let mut selected = shown.compute.servers().filter(|server| plan.selects(server)).peekable();
+            if selected.peek().is_none() || !selected.all(|server| is_at_site(shown, server)) {
                 findings.add(alert(kind, &trouble), is_explained);
             }
         }
     }
     let unseen = shown.compute.points().filter(|point| shown.compute.is_unseen(point));
-    let newest = BTreeMap::from_iter(unseen.map(|point| (point.vps, point)));
+    let newest = BTreeMap::from_iter(unseen.map(|point| (point.server, point)));
     findings.found.extend(newest.into_values().map(|point| left_behind(shown, point)));
     findings.found.extend(orphans(shown));
-    let is_asked = |vps: &Vps| only.is_none_or(|ids| ids.contains(&vps.id));
-    for vps in shown.compute.servers().filter(|vps| is_asked(vps) && !is_at_site(shown, vps)) {
-        of_server(shown, vps, findings);
+    let is_asked = |server: &Server| only.is_none_or(|ids| ids.contains(&server.id));
+    for server in shown.compute.servers().filter(|server| is_asked(server) && !is_at_site(shown, server)) {
+        of_server(shown, server, findings);
     }
 }
 
@@ -72,7 +72,7 @@ pub(super) fn find(
 fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
     let (name, host) = (&subject.name, shown.host_name(point.place.host));
-    let removal = match shown.compute.vps(point.vps) {
+    let removal = match shown.compute.server(point.server) {
         Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),
     };
@@ -80,7 +80,7 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let mut remedy = format!(
         "`palisade backup restore {id} --as {name}-old --isolated` lets you look at it, and `palisade {removal}` removes it"
     );
-    if shown.compute.is_newer_than_disk(point) && shown.compute.vps(point.vps).is_some() {
+    if shown.compute.is_newer_than_disk(point) && shown.compute.server(point.server).is_some() {
         text = format!(
             "the disk of {name} may have gone back in time, since it lacks the snapshot that was last \
              replicated; {host} keeps that data"
@@ -99,7 +99,7 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
 fn orphans(shown: Hosting<'_>) -> Option<Alert> {
     let all = shown.compute.orphans();
     let pools = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|(_, place)| place.pool.as_str())));
-    let (name, servers) = (pools.first()?, BTreeSet::from_iter(all.iter().map(|(vps, _)| vps)).len());
+    let (name, servers) = (pools.first()?, BTreeSet::from_iter(all.iter().map(|(server, _)| server)).len());
     let whose = if servers == 1 { "a server".to_owned() } else { format!("{servers} servers") };
     let text = format!("Ceph keeps earlier data of {whose}, but no host has its pool: {}", pools.join(", "));
     let (about, kind) = (AlertTarget::cluster(), AlertKind::CephOrphans);
@@ -111,8 +111,8 @@ fn orphans(shown: Hosting<'_>) -> Option<Alert> {
     Some(about.alert(kind, &text, &remedy))
 }
 
-fn is_at_site(shown: Hosting<'_>, vps: &Vps) -> bool {
-    shown.compute.taken_over_by(vps.id).is_some()
+fn is_at_site(shown: Hosting<'_>, server: &Server) -> bool {
+    shown.compute.taken_over_by(server.id).is_some()
 }
 
 /// Whether a job copies to a site that does not answer. The alert about that site stands for it.
@@ -122,15 +122,15 @@ fn has_silent_site(shown: Hosting<'_>, plan: &ScheduleState) -> bool {
 
 /// Whether a server's former host is down, and no other host has got a recovery point since. The
 /// alert about that host stands for it.
-fn awaits_copy_after_takeover(shown: Hosting<'_>, vps: &Vps) -> bool {
-    vps.former_place.as_ref().is_some_and(|place| shown.compute.down_since(place.host).is_some())
-        && !shown.compute.replicas(vps).any(|point| is_working(shown, point.place.host))
+fn awaits_copy_after_takeover(shown: Hosting<'_>, server: &Server) -> bool {
+    server.former_place.as_ref().is_some_and(|place| shown.compute.down_since(place.host).is_some())
+        && !shown.compute.replicas(server).any(|point| is_working(shown, point.place.host))
 }
 
 /// The host that gets a job's copies of a server.
-fn target_of(shown: Hosting<'_>, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+fn target_of(shown: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Option<HostId> {
     match &plan.schedule.destination {
-        Destination::Host(..) | Destination::AnyHost(_) => shown.compute.copy_host(plan, vps),
+        Destination::Host(..) | Destination::AnyHost(_) => shown.compute.copy_host(plan, server),
         Destination::Site(..) => None,
         // A server's own host uploads its backups.
         Destination::Dataset(name) if shown.compute.repository(name).is_some() => None,
@@ -149,8 +149,8 @@ fn failed_run(
     let failing = || {
         plan.failing
             .iter()
-            .filter_map(|id| shown.compute.vps(*id))
-            .filter(|vps| shown.compute.copies(plan, vps) && !is_at_site(shown, vps))
+            .filter_map(|id| shown.compute.server(*id))
+            .filter(|server| shown.compute.copies(plan, server) && !is_at_site(shown, server))
     };
     if failing().next().is_none() {
         return;
@@ -168,21 +168,21 @@ fn failed_run(
             || failure.is_some_and(|(at, _)| was_away(shown, host, at))
     };
     // The failure was on a host that the server has left since, or at a target that was replaced.
-    let is_outdated = |vps: &Vps| {
+    let is_outdated = |server: &Server| {
         let jobs = plan.runs.iter().rev().flat_map(|run| run.jobs.iter().rev());
         let is_failed =
-            |job: &&Job| job.vps() == Some(vps.id) && matches!(job.end, Some((_, JobOutcome::Failed(_))));
+            |job: &&Job| job.server() == Some(server.id) && matches!(job.end, Some((_, JobOutcome::Failed(_))));
         jobs.filter_map(|id| shown.compute.job(*id)).find(is_failed).is_some_and(|job| {
-            (vps.former_place.is_some() && job.at.host != vps.place.host)
+            (server.former_place.is_some() && job.at.host != server.place.host)
                 || job.work.target().is_some_and(|to| is_away(to.host))
         })
     };
-    let is_explained = failing().all(|vps| {
-        target_of(shown, plan, vps).is_some_and(is_away)
+    let is_explained = failing().all(|server| {
+        target_of(shown, plan, server).is_some_and(is_away)
             || has_silent_site(shown, plan)
-            || is_away(vps.place.host)
-            || has_pool_fault(shown, &vps.place)
-            || is_outdated(vps)
+            || is_away(server.place.host)
+            || has_pool_fault(shown, &server.place)
+            || is_outdated(server)
     });
     let alert = with_error(alert, failure.map_or("", |(_, problem)| &problem.detail));
     findings.add(with_servers(alert, failing()), is_explained);
@@ -200,56 +200,56 @@ fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
     })
 }
 
-fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
-    let (about, name) = (AlertTarget::server(vps), &vps.profile.name);
+fn of_server(shown: Hosting<'_>, server: &Server, findings: &mut Findings) {
+    let (about, name) = (AlertTarget::server(server), &server.profile.name);
     let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {
-        plan.failing.contains(&vps.id)
+        plan.failing.contains(&server.id)
             || has_silent_site(shown, plan)
-            || target_of(shown, plan, vps).is_some_and(|host| !is_working(shown, host))
+            || target_of(shown, plan, server).is_some_and(|host| !is_working(shown, host))
     };
-    let is_explained = !is_working(shown, vps.place.host)
-        || awaits_copy_after_takeover(shown, vps)
-        || shown.compute.plans_of(vps).filter(|plan| shown.compute.copies(plan, vps)).any(is_hindered);
-    let gap = shown.compute.protection_gap(vps);
-    if let Some(failed @ ProtectionGap::RestoreTestFailed(..)) = shown.compute.failed_restore_test(vps) {
+    let is_explained = !is_working(shown, server.place.host)
+        || awaits_copy_after_takeover(shown, server)
+        || shown.compute.plans_of(server).filter(|plan| shown.compute.copies(plan, server)).any(is_hindered);
+    let gap = shown.compute.protection_gap(server);
+    if let Some(failed @ ProtectionGap::RestoreTestFailed(..)) = shown.compute.failed_restore_test(server) {
         findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_text(&failed)));
     }
     match gap {
         Some(ProtectionGap::RestoreTestFailed(..)) => {}
         Some(gap) => findings.add(alert(AlertKind::NoCopy, &shown.gap_text(&gap)), is_explained),
-        None if has_never_been_copied(shown, vps) => {
+        None if has_never_been_copied(shown, server) => {
             let trouble = "it has no replica or backup; add it to a job, or set --exclude-from-backup always";
             findings.add(alert(AlertKind::NoCopy, trouble), is_explained);
         }
         None => {}
     }
-    if shown.has_late_recovery_point(vps) {
+    if shown.has_late_recovery_point(server) {
         findings.add(alert(AlertKind::LateCopy, "its newest recovery point is too old"), is_explained);
-    } else if let Some(site) = site_with_late_copy(shown, vps) {
+    } else if let Some(site) = site_with_late_copy(shown, server) {
         let trouble = format!("its newest recovery point at the site {site} is too old");
         findings.add(alert(AlertKind::LateCopy, &trouble), is_explained);
-    } else if shown.has_late_backup(vps) {
+    } else if shown.has_late_backup(server) {
         findings.add(alert(AlertKind::LateCopy, "its newest backup is too old"), is_explained);
     }
 }
 
-fn has_never_been_copied(shown: Hosting<'_>, vps: &Vps) -> bool {
+fn has_never_been_copied(shown: Hosting<'_>, server: &Server) -> bool {
     let is_copy = |point: &RecoveryPoint| {
         matches!(
             point.purpose,
             SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_)
         )
     };
-    vps.profile.exclusion != BackupExclusion::Always
-        && TIME_FOR_A_FIRST_COPY < shown.now.since(vps.created_at)
-        && !shown.compute.points_of(vps.id).iter().any(is_copy)
+    server.profile.exclusion != BackupExclusion::Always
+        && TIME_FOR_A_FIRST_COPY < shown.now.since(server.created_at)
+        && !shown.compute.points_of(server.id).iter().any(is_copy)
 }
 
-fn site_with_late_copy<'a>(shown: Hosting<'a>, vps: &Vps) -> Option<&'a String> {
-    shown.compute.plans_of(vps).filter(|plan| shown.compute.copies(plan, vps)).find_map(|plan| {
+fn site_with_late_copy<'a>(shown: Hosting<'a>, server: &Server) -> Option<&'a String> {
+    shown.compute.plans_of(server).filter(|plan| shown.compute.copies(plan, server)).find_map(|plan| {
         let site = site_of(plan)?;
-        shown.is_late(shown.compute.last_sent_to(site, vps.id)?, plan.goal(vps, shown.now)).then_some(site)
+        shown.is_late(shown.compute.last_sent_to(site, server.id)?, plan.goal(server, shown.now)).then_some(site)
     })
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::affected::{FailoverOutcome, outcome_of};
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{Dependence, FailoverHold, Job, Vps};
+use crate::decide::{Dependence, FailoverHold, Job, Server};
 use crate::plan::lapses::FAULT_SETTLES;
 use log_format::event::{Alert, JobKind, JobOutcome};
 use log_format::ids::HostId;
@@ -25,19 +25,19 @@ const MAX_REASON_CHARACTERS: usize = 250;
 /// Adds to the alert about a host that is down what becomes of each of its servers, and the
 /// commands that a person needs. The servers have been off the network since `since`.
 pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
-    let here = shown.compute.servers_by_priority(host).into_iter().filter(|vps| vps.is_on);
+    let here = shown.compute.servers_by_priority(host).into_iter().filter(|server| server.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
     let mut outcomes: BTreeMap<(FailoverOutcome, bool), Vec<String>> = BTreeMap::new();
     let (mut needs_force, mut may_need_person) = (false, false);
-    for vps in &all {
-        let (outcome, point) = outcome_of(shown, vps, host);
-        let since = shown.compute.unanswered_since(vps.id).unwrap_or(since);
+    for server in &all {
+        let (outcome, point) = outcome_of(shown, server, host);
+        let since = shown.compute.unanswered_since(server.id).unwrap_or(since);
         let age = point.map(|point| format_seconds(since.since(point.taken_at).as_secs()));
         let age = age.map(|age| format!(" (recovery point {age} old)")).unwrap_or_default();
-        let answers = outcome == FailoverOutcome::StaysPluggedIn && shown.compute.is_answering(vps.id);
-        may_need_person |= outcome == FailoverOutcome::Unknown && shown.compute.best_recovery(vps).is_some();
-        outcomes.entry((outcome, answers)).or_default().push(format!("{}{age}", vps.profile.name));
-        needs_force |= outcome == FailoverOutcome::NeedsPerson && !shown.compute.has_lease(vps);
+        let answers = outcome == FailoverOutcome::StaysPluggedIn && shown.compute.is_answering(server.id);
+        may_need_person |= outcome == FailoverOutcome::Unknown && shown.compute.best_recovery(server).is_some();
+        outcomes.entry((outcome, answers)).or_default().push(format!("{}{age}", server.profile.name));
+        needs_force |= outcome == FailoverOutcome::NeedsPerson && !shown.compute.has_lease(server);
     }
     let name = shown.host_name(host);
     if outcomes.contains_key(&(FailoverOutcome::NeedsPerson, false)) {
@@ -49,7 +49,7 @@ pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, 
         alert.remedy +=
             "; if it stays away, switch it off, and delete and restore the servers without a recovery point";
     }
-    if shown.compute.abandoned_on(host).any(|(id, _)| shown.compute.vps(id).is_none()) {
+    if shown.compute.abandoned_on(host).any(|(id, _)| shown.compute.server(id).is_none()) {
         alert.remedy += "; deleted servers may still run there, so switch it off or connect it again";
     }
     if outcomes.keys().any(|(outcome, _)| *outcome < FailoverOutcome::NoPoint) {
@@ -70,7 +70,7 @@ pub(super) fn taken_over<'a>(
     shown: Hosting<'a>,
     alert: &Alert,
     host: HostId,
-) -> impl Iterator<Item = &'a Vps> + use<'a> {
+) -> impl Iterator<Item = &'a Server> + use<'a> {
     let since = shown.compute.down_since(host).unwrap_or(alert.since);
     let is_recent = |job: &&Job| job.end.as_ref().is_none_or(|(at, _)| since <= *at);
     let is_takeover = |job: &&Job| {
@@ -82,12 +82,12 @@ pub(super) fn taken_over<'a>(
         .jobs()
         .take_while(is_recent)
         .filter(is_takeover)
-        .filter_map(Job::vps)
-        .chain(recorded.map(|vps| vps.id));
+        .filter_map(Job::server)
+        .chain(recorded.map(|server| server.id));
     BTreeSet::from_iter(ids)
         .into_iter()
-        .filter_map(move |id| shown.compute.vps(id))
-        .filter(move |vps| has_left(vps, host))
+        .filter_map(move |id| shown.compute.server(id))
+        .filter(move |server| has_left(server, host))
 }
 
 fn outcome_text(shown: Hosting<'_>, outcome: FailoverOutcome, answers: bool, servers: usize) -> String {
@@ -129,15 +129,15 @@ fn groups_text(groups: &[(Vec<String>, String)]) -> String {
 }
 
 /// An alert with the reason for each of its servers. Servers with the same reason share it.
-fn with_reasons(alert: Alert, servers: &[(&Vps, String)]) -> Alert {
+fn with_reasons(alert: Alert, servers: &[(&Server, String)]) -> Alert {
     let mut names: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (vps, reason) in servers.iter().take(Alert::MAX_SERVERS) {
-        names.entry(reason).or_default().push(vps.profile.name.clone());
+    for (server, reason) in servers.iter().take(Alert::MAX_SERVERS) {
+        names.entry(reason).or_default().push(server.profile.name.clone());
     }
     let groups = Vec::from_iter(
         names.into_iter().map(|(reason, names)| (names, format!(" ({reason:.MAX_REASON_CHARACTERS$})"))),
     );
-    with_servers(with_error(alert, &groups_text(&groups)), servers.iter().map(|(vps, _)| *vps))
+    with_servers(with_error(alert, &groups_text(&groups)), servers.iter().map(|(server, _)| *server))
 }
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
@@ -158,12 +158,12 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
         return None;
     }
     let has_long_lease = shown.long_lease_until(host).is_some_and(|until| shown.now < until);
-    let is_out = |vps: &&Vps| !has_long_lease || shown.has_fallen_silent(vps);
-    let has_lasted = |vps: &&Vps| {
-        shown.compute.outage_of(vps).is_some_and(|(_, since)| patience <= Some(shown.now.since(since)))
+    let is_out = |server: &&Server| !has_long_lease || shown.has_fallen_silent(server);
+    let has_lasted = |server: &&Server| {
+        shown.compute.outage_of(server).is_some_and(|(_, since)| patience <= Some(shown.now.since(since)))
     };
     let servers = shown.compute.servers_by_priority(host).into_iter().filter(is_out).filter(has_lasted);
-    let holds = servers.filter_map(|vps| Some((vps, shown.compute.failover_of(vps, shown.now)?.err()?)));
+    let holds = servers.filter_map(|server| Some((server, shown.compute.failover_of(server, shown.now)?.err()?)));
     // A server without a lease runs on if only Palisade or its engine service has stopped.
     let has_stopped = shown.long_lease_until(host).is_some() || shown.is_active(host);
     let holds = Vec::from_iter(holds.filter(|(_, hold)| !has_stopped || *hold != FailoverHold::NoLease));
@@ -173,7 +173,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let remedy =
         format!("find out whether {name} comes back soon; if not, {}", takeover_remedy(&name, needs_force));
     let text = format!("servers of {name} cannot fail over automatically");
-    let reasons = Vec::from_iter(holds.iter().map(|(vps, hold)| (*vps, shown.hold_text(vps, *hold))));
+    let reasons = Vec::from_iter(holds.iter().map(|(server, hold)| (*server, shown.hold_text(server, *hold))));
     Some(with_reasons(AlertTarget::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }
 
@@ -182,10 +182,10 @@ fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let mut all = shown.compute.dependents_of(host);
     all.retain(|(.., why)| *why != Dependence::HookPending);
     let (_, remedy) =
-        all.first().map(|(vps, address, why)| shown.dependence_text(host, vps, *address, *why))?;
+        all.first().map(|(server, address, why)| shown.dependence_text(host, server, *address, *why))?;
     let text = format!("phones still need {name} to reach servers that have left it");
     let alert = AlertTarget::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
-    Some(with_servers(alert, all.into_iter().map(|(vps, ..)| vps)))
+    Some(with_servers(alert, all.into_iter().map(|(server, ..)| server)))
 }
 
 /// A drained host that is away has an alert of its own, and none of its servers can move.
@@ -193,7 +193,7 @@ fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     shown.compute.drain_of(host).filter(|drain| drain.is_draining && !shown.compute.is_away(host))?;
     let progress = shown.compute.drain_progress(host).into_iter();
     let stuck =
-        Vec::from_iter(progress.filter_map(|(vps, state)| Some((vps, shown.drain_problem(host, state)?))));
+        Vec::from_iter(progress.filter_map(|(server, state)| Some((server, shown.drain_problem(host, state)?))));
     let name = shown.host_name(host);
     if stuck.is_empty() {
         return depended_on(shown, host, &name);

@@ -44,7 +44,7 @@ fn uplinks(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Aler
     let alert = Alert { since, ..about.alert(AlertKind::UplinkDown, &text, &remedy) };
     let here = shown.compute.servers_by_priority(host).into_iter();
     let cut_off =
-        here.filter(|vps| vps.is_on && shown.compute.lost_uplink(host, &vps.profile.nics).is_some());
+        here.filter(|server| server.is_on && shown.compute.lost_uplink(host, &server.profile.nics).is_some());
     let left = taken_over(shown, &alert, host);
     Some(with_servers(alert, cut_off.chain(left)))
 }

@@ -1,15 +1,15 @@
 //! Networks whose gateways could keep their servers on the wire, and do not.
 
-use log_format::event::{Alert, VpsNetwork};
+use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
 use super::{AlertTarget, AlertKind, Findings};
-use crate::decide::{FenceGap, Vps};
+use crate::decide::{FenceGap, Server};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
-    let misses_a_peer = |network: &VpsNetwork| {
+    let misses_a_peer = |network: &ServerNetwork| {
         let mut paths = compute.engine_hosts().filter_map(|host| compute.path_of(host, &network.name));
         paths.any(|path| path.peers.iter().any(|(_, is_heard)| !is_heard))
     };
@@ -22,13 +22,13 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 /// It names no server, since all of them serve, and no customer can mend it.
 fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let compute = shown.compute;
-    let failed_test = |vps: &Vps| {
-        let FenceGap::Unheard(standby) = compute.fence_gap(vps)? else { return None };
-        let network = compute.network(&vps.profile.addresses().next()?.network)?;
-        (vps.is_on && !compute.is_away(standby)).then_some((standby, network))
+    let failed_test = |server: &Server| {
+        let FenceGap::Unheard(standby) = compute.fence_gap(server)? else { return None };
+        let network = compute.network(&server.profile.addresses().next()?.network)?;
+        (server.is_on && !compute.is_away(standby)).then_some((standby, network))
     };
     let (standby, network) = compute.servers_by_priority(host).into_iter().find_map(failed_test)?;
-    let (name, VpsNetwork { name: network, bridge, .. }) = (shown.host_name(host), network);
+    let (name, ServerNetwork { name: network, bridge, .. }) = (shown.host_name(host), network);
     let text = format!(
         "{name} and {} do not receive each other's broadcasts on the network {network}; its gateway does not fence the \
          servers that they share, so these leave the network when {name} loses the majority and its standbys",

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::{AlertTarget, AlertKind, Findings};
 use crate::alert_kinds::FRAUD_LASTS;
-use crate::decide::{TollGap, Vps};
+use crate::decide::{TollGap, Server};
 use crate::incidents::{fraud_calls, fraud_origin, is_account_fraud};
 use crate::read::{Hosting, ReadModels};
 
@@ -38,48 +38,48 @@ pub fn origin_of_fraud(shown: Hosting<'_>, alert: &Alert) -> Option<String> {
         .map(|(_, noted)| format!("; begun by {}", fraud_origin(noted)))
 }
 
-fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (AlertTarget, Option<&'a Vps>) {
+fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (AlertTarget, Option<&'a Server>) {
     let (victim, address) = (noted.victim, noted.victim.to_string());
     // A later holder of the address has nothing to do with these calls.
     let was_held = shown.compute.holder_of_address(victim).is_none_or(|(_, since)| since <= at);
     let name = shown.views.endpoints.of(victim).filter(|_| was_held).map(|named| named.name.visible());
     let system = || AlertTarget::named(SubjectKind::System, &address, name.as_ref().unwrap_or(&address));
-    let vps = shown.compute.sender_of(victim).filter(|_| was_held);
-    (vps.map_or_else(system, AlertTarget::server), vps)
+    let server = shown.compute.sender_of(victim).filter(|_| was_held);
+    (server.map_or_else(system, AlertTarget::server), server)
 }
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let (mut victims, mut alerts) = (BTreeSet::new(), BTreeMap::new());
     let newest = recent(shown.views, shown.now).filter(|(_, noted)| victims.insert(noted.victim));
     for (at, noted) in newest.take(MAX_SYSTEMS) {
-        let (about, vps) = subject(shown, at, noted);
+        let (about, server) = subject(shown, at, noted);
         let name = about.name();
-        let outcome = vps.map(|vps| outcome(shown, vps)).unwrap_or_default();
+        let outcome = server.map(|server| outcome(shown, server)).unwrap_or_default();
         let text = format!("{name}: {}{outcome}", fraud_calls(noted));
-        let remedy = match vps {
-            Some(vps) => remedy(shown, vps, name),
+        let remedy = match server {
+            Some(server) => remedy(shown, server, name),
             None => format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}"),
         };
         let alert = Alert { since: at, ..about.alert(AlertKind::TollFraud, &text, &remedy) };
-        let is_allowed = vps.is_some_and(|vps| at <= shown.compute.tolls_allowed_at(vps.id));
+        let is_allowed = server.is_some_and(|server| at <= shown.compute.tolls_allowed_at(server.id));
         if !is_allowed && !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {
             alerts.entry(alert.id.clone()).or_insert(alert);
         }
     }
-    for vps in shown.compute.servers().filter(|vps| vps.is_on) {
-        let is_told = |_: &Alert| alerts.contains_key(&AlertTarget::server(vps).id(AlertKind::TollFraud));
-        findings.found.extend(calls_stopped(vps).filter(|alert| !is_told(alert)));
-        findings.found.extend(numbers_unreadable(shown, vps));
+    for server in shown.compute.servers().filter(|server| server.is_on) {
+        let is_told = |_: &Alert| alerts.contains_key(&AlertTarget::server(server).id(AlertKind::TollFraud));
+        findings.found.extend(calls_stopped(server).filter(|alert| !is_told(alert)));
+        findings.found.extend(numbers_unreadable(shown, server));
     }
     findings.found.extend(alerts.into_values());
 }
 
 /// What is stopped at a server, or why nothing is, for the end of the alert's text.
-fn outcome(shown: Hosting<'_>, vps: &Vps) -> String {
-    if vps.profile.is_home_only() {
+fn outcome(shown: Hosting<'_>, server: &Server) -> String {
+    if server.profile.is_home_only() {
         return "; it may now make only domestic calls".to_owned();
     }
-    match (vps.profile.toll_stop(), shown.compute.toll_gap(vps, shown.views.settings.current())) {
+    match (server.profile.toll_stop(), shown.compute.toll_gap(server, shown.views.settings.current())) {
         (Some(stop), _) => format!("; calls to {stop} are stopped"),
         (None, Some(TollGap::NoHome)) => {
             "; nothing is stopped, since its home country is not known".to_owned()
@@ -89,14 +89,14 @@ fn outcome(shown: Hosting<'_>, vps: &Vps) -> String {
     }
 }
 
-fn remedy(shown: Hosting<'_>, vps: &Vps, name: &str) -> String {
+fn remedy(shown: Hosting<'_>, server: &Server, name: &str) -> String {
     let if_legitimate = format!("if the calls are legitimate, run `palisade calls allow {name}`");
-    if vps.profile.is_home_only() {
+    if server.profile.is_home_only() {
         return format!("{AFTERWARDS}; only then let it call abroad again; {if_legitimate}");
     }
-    let home = if shown.compute.home_country(vps).is_some() { "" } else { " --home-country COUNTRY" };
+    let home = if shown.compute.home_country(server).is_some() { "" } else { " --home-country COUNTRY" };
     let restrict = format!("`palisade server set {name} --trunks home{home}`");
-    if vps.profile.toll_stop().is_some() {
+    if server.profile.toll_stop().is_some() {
         format!("{if_legitimate}; otherwise {AFTERWARDS}; {restrict} stops all foreign calls")
     } else {
         format!("run {restrict}, which still allows domestic and emergency calls; then {AFTERWARDS}")
@@ -104,9 +104,9 @@ fn remedy(shown: Hosting<'_>, vps: &Vps, name: &str) -> String {
 }
 
 /// A stop outlasts the alert that has caused it, and must not be forgotten then.
-fn calls_stopped(vps: &Vps) -> Option<Alert> {
-    let stop = vps.profile.toll_stop()?;
-    let about = AlertTarget::server(vps);
+fn calls_stopped(server: &Server) -> Option<Alert> {
+    let stop = server.profile.toll_stop()?;
+    let about = AlertTarget::server(server);
     let name = about.name();
     let text = format!("{name}: calls to {stop} are still stopped after a burst of suspicious calls");
     let remedy = format!(
@@ -115,15 +115,15 @@ fn calls_stopped(vps: &Vps) -> Option<Alert> {
     Some(about.alert(AlertKind::CallsStopped, &text, &remedy))
 }
 
-fn numbers_unreadable(shown: Hosting<'_>, vps: &Vps) -> Option<Alert> {
-    let dialling = shown.compute.dialling(vps.id).filter(|dialling| dialling.is_burst)?;
-    let about = AlertTarget::server(vps);
+fn numbers_unreadable(shown: Hosting<'_>, server: &Server) -> Option<Alert> {
+    let dialling = shown.compute.dialling(server.id).filter(|dialling| dialling.is_burst)?;
+    let about = AlertTarget::server(server);
     let name = about.name();
     let text = format!(
         "{name}: the numbers of {} answered calls cannot be read, so they may be costly without being stopped",
         dialling.unreadable
     );
-    let remedy = match shown.compute.home_country(vps) {
+    let remedy = match shown.compute.home_country(server) {
         None => format!(
             "run `palisade server set {name} --home-country COUNTRY`, or `palisade calls fraud --home-country COUNTRY` for all servers"
         ),

@@ -2,7 +2,7 @@
 
 use super::{AlertTarget, AlertKind, Findings, with_servers};
 use crate::alert_kinds::TEST_AGAIN;
-use crate::decide::{HostState, Vps};
+use crate::decide::{HostState, Server};
 use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
 use crate::read::moment;
 use crate::times::DAY;
@@ -80,7 +80,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
             remedy,
         )
     };
-    let running = || shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host.id);
+    let running = || shown.compute.servers().filter(|server| server.is_on && server.place.host == host.id);
     let (start, look) = (
         "run `systemctl start palisade` there",
         "check its power and its network, and `systemctl status palisade` there",
@@ -93,7 +93,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
             match until.filter(|until| shown.now < *until) {
                 // No server is affected yet, so no customer sees this alert.
                 Some(_) if running().next().is_none() => return alert(text, start),
-                Some(until) if !running().any(|vps| shown.has_fallen_silent(vps)) => {
+                Some(until) if !running().any(|server| shown.has_fallen_silent(server)) => {
                     let servers = Vec::from_iter(running());
                     return alert(&format!("{text}; {}", runs_on_until(shown, &servers, until)), start);
                 }
@@ -109,15 +109,15 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     }
 }
 
-fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Vps], end: Timestamp) -> String {
-    let (kept, others): (Vec<&Vps>, Vec<&Vps>) =
-        servers.iter().partition(|vps| compute.is_kept_by_gateway(vps));
+fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Server], end: Timestamp) -> String {
+    let (kept, others): (Vec<&Server>, Vec<&Server>) =
+        servers.iter().partition(|server| compute.is_kept_by_gateway(server));
     let until = format!("until {}, when they are self-fenced and automatic failovers begin", moment(end));
     if kept.is_empty() {
         format!("its servers run on, the replicated ones {until}")
-    } else if others.iter().any(|vps| compute.is_leased(vps) && compute.has_lease(vps)) {
+    } else if others.iter().any(|server| compute.is_leased(server) && compute.has_lease(server)) {
         format!("its servers run on, the replicated ones that no gateway fences {until}")
-    } else if kept.iter().all(|vps| compute.is_answering(vps.id)) {
+    } else if kept.iter().all(|server| compute.is_answering(server.id)) {
         "its servers answer and run on".to_owned()
     } else {
         "its servers run on while their gateway reaches it".to_owned()
@@ -126,17 +126,17 @@ fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Vps], end: Ti
 
 fn engines(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let since = shown.compute.host(host).filter(|known| !known.is_answering)?.failed_at;
-    let is_leased = |vps: &&Vps| {
-        vps.place.host == host && vps.is_on && shown.compute.is_leased(vps) && shown.compute.has_lease(vps)
+    let is_leased = |server: &&Server| {
+        server.place.host == host && server.is_on && shown.compute.is_leased(server) && shown.compute.has_lease(server)
     };
-    let (kept, unplugged): (Vec<&Vps>, Vec<&Vps>) = (shown.compute.servers().filter(is_leased))
-        .partition(|vps| shown.compute.is_kept_by_gateway(vps) || shown.compute.is_answering(vps.id));
+    let (kept, unplugged): (Vec<&Server>, Vec<&Server>) = (shown.compute.servers().filter(is_leased))
+        .partition(|server| shown.compute.is_kept_by_gateway(server) || shown.compute.is_answering(server.id));
     let text = format!("the engine service of {} does not answer", about.name());
     let alert = |text: &str| {
         about.alert(AlertKind::EnginesDown, text, "run `systemctl restart palisade-engines` there")
     };
     let alert = if shown.compute.down_since(host).is_none() {
-        with_servers(alert(&text), shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host))
+        with_servers(alert(&text), shown.compute.servers().filter(|server| server.is_on && server.place.host == host))
     } else if !unplugged.is_empty() {
         let which = if kept.is_empty() { "its replicated" } else { "some of its" };
         with_outcomes(shown, alert(&format!("{text}, so {which} servers are self-fenced")), host, since)

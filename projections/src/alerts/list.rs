@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::Alert;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::own::{FailingBackgroundTask, failing_background_tasks};
@@ -27,7 +27,7 @@ pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Fi
 fn findings_about(
     views: &ReadModels,
     cluster: &ClusterView,
-    only: Option<&[VpsId]>,
+    only: Option<&[ServerId]>,
     now: Timestamp,
 ) -> Findings {
     let (shown, mut findings) = (Hosting::new(views, now), Findings::default());
@@ -68,7 +68,7 @@ pub fn open_about(
     views: &ReadModels,
     cluster: &ClusterView,
     background_tasks: &[FailingBackgroundTask],
-    only: Option<&[VpsId]>,
+    only: Option<&[ServerId]>,
     now: Timestamp,
 ) -> Vec<Alert> {
     let (shown, log) = (Hosting::new(views, now), &views.mail.alerts);

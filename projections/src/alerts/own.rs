@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use engine_protocol::{Connection, LimitUsage, Gauges, MemoryKills, PauseReason, PoolFault, PoolLiveness, SnapshotTrouble};
-use log_format::event::{Alert, Mac, PoolRef, HealthCheckSetting, StoreKind, SubjectKind, VpsOption};
-use log_format::ids::{HostId, VpsId};
+use log_format::event::{Alert, Mac, PoolRef, HealthCheckSetting, StoreKind, SubjectKind, ServerOption};
+use log_format::ids::{HostId, ServerId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ use super::phones::{self, PhoneFacts, System};
 use super::tracker::AT_LIMIT_PERCENT;
 use super::{AlertTarget, AlertKind, Findings, audio, disks, responsible_host, with_servers};
 use crate::cluster_view::ClusterView;
-use crate::decide::{Compute, Vps, VpsState};
+use crate::decide::{Compute, Server, ServerPhase};
 use crate::read::Hosting;
 
 /// A disk with less room takes no voicemail. The file system needs some of that for itself.
@@ -58,7 +58,7 @@ pub struct FailingBackgroundTask {
 #[derive(Debug, Clone, Default)]
 pub struct ServerFacts {
     /// The server.
-    pub id: VpsId,
+    pub id: ServerId,
     /// Whether it serves; `None` if the engine service does not tell.
     pub condition: Option<ServerCondition>,
     /// Why it is paused.
@@ -130,11 +130,11 @@ impl OffNetwork {
 }
 
 /// Why a server is off the network, by the log and by what its host has seen of its port.
-pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Option<OffNetwork> {
-    let may_be_there = || compute.answer_of(vps.id).map_or(compute.is_kept_by_gateway(vps), |own| own.0);
-    let has_no_lease = compute.down_since(vps.place.host).is_some()
-        && compute.is_leased(vps)
-        && compute.has_lease(vps)
+pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>) -> Option<OffNetwork> {
+    let may_be_there = || compute.answer_of(server.id).map_or(compute.is_kept_by_gateway(server), |own| own.0);
+    let has_no_lease = compute.down_since(server.place.host).is_some()
+        && compute.is_leased(server)
+        && compute.has_lease(server)
         && !may_be_there();
     let cause = match seen {
         Some(Connection::LeaseEnded) => OffNetwork::LeaseEnded,
@@ -143,11 +143,11 @@ pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Op
         Some(Connection::AddressMissing) => OffNetwork::AddressMissing,
         Some(Connection::Connected) | None => {
             let uplink =
-                compute.lost_uplink(vps.place.host, &vps.profile.nics).map(|_| OffNetwork::UplinkDown);
-            uplink.or_else(|| compute.unreachable(vps).map(|_| OffNetwork::NotRouted))?
+                compute.lost_uplink(server.place.host, &server.profile.nics).map(|_| OffNetwork::UplinkDown);
+            uplink.or_else(|| compute.unreachable(server).map(|_| OffNetwork::NotRouted))?
         }
     };
-    (compute.state_of(vps) == VpsState::Running).then_some(cause)
+    (compute.state_of(server) == ServerPhase::Running).then_some(cause)
 }
 
 /// The troubles that only this host can see. An open alert that it cannot judge now stays open.
@@ -162,10 +162,10 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         disks::find(shown, &place, liveness, &mut findings);
     }
     for server in &facts.servers {
-        let Some(vps) = shown.compute.vps(server.id) else { continue };
-        let is_broken = |pool: &PoolLiveness| pool.pool == vps.place.pool && pool.fault.is_some();
-        of_server(shown, (vps, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
-        findings.found.extend(address_conflict(vps, &facts.foreign_machines));
+        let Some(server_record) = shown.compute.server(server.id) else { continue };
+        let is_broken = |pool: &PoolLiveness| pool.pool == server_record.place.pool && pool.fault.is_some();
+        of_server(shown, (server_record, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
+        findings.found.extend(address_conflict(server_record, &facts.foreign_machines));
     }
     for SystemFacts { about, phones } in &facts.systems {
         let (listing, advice) =
@@ -183,14 +183,14 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     findings
 }
 
-fn address_conflict(vps: &Vps, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
-    let (address, mac) = vps.profile.addresses().find_map(|given| foreign_machines.get_key_value(&given.address))?;
-    let name = &vps.profile.name;
+fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
+    let (address, mac) = server.profile.addresses().find_map(|given| foreign_machines.get_key_value(&given.address))?;
+    let name = &server.profile.name;
     let text =
         format!("{name}: another machine, with the MAC address {mac}, answers for its address {address}");
     let remedy =
         format!("give that machine another address, or run `palisade server address set {name} {address}`");
-    Some(AlertTarget::server(vps).alert(AlertKind::AddressConflict, &text, &remedy))
+    Some(AlertTarget::server(server).alert(AlertKind::AddressConflict, &text, &remedy))
 }
 
 /// All hosts trust the same CA, so only the first one that answers tells of its end.
@@ -214,10 +214,10 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
     match alert.subject.kind {
         SubjectKind::Pool => facts.pools.is_none(),
         SubjectKind::Server => {
-            alert.servers.first().and_then(|own| shown.compute.vps(own.id)).is_some_and(|vps| {
+            alert.servers.first().and_then(|own| shown.compute.server(own.id)).is_some_and(|server| {
                 // A task may start it again, with the same troubles.
-                let may_run = vps.is_on || shown.compute.open_jobs().any(|job| job.vps() == Some(vps.id));
-                vps.place.host != this || (may_run && facts.servers.iter().all(|own| own.id != vps.id))
+                let may_run = server.is_on || shown.compute.open_jobs().any(|job| job.server() == Some(server.id));
+                server.place.host != this || (may_run && facts.servers.iter().all(|own| own.id != server.id))
             })
         }
         SubjectKind::System => {
@@ -276,30 +276,30 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
         ),
     };
     let text = format!("{}: the pool {} {trouble}", shown.host_name(place.host), place.pool);
-    let servers = shown.compute.servers().filter(|vps| vps.is_on && vps.place == *place);
+    let servers = shown.compute.servers().filter(|server| server.is_on && server.place == *place);
     with_servers(AlertTarget::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
 }
 
 fn of_server(
     shown: Hosting<'_>,
-    (vps, facts): (&Vps, &ServerFacts),
+    (server, facts): (&Server, &ServerFacts),
     has_pool_fault: bool,
     findings: &mut Findings,
 ) {
-    let (about, name, check) = (AlertTarget::server(vps), &vps.profile.name, shown.compute.required_check(vps));
-    let off = off_network(shown.compute, vps, facts.gauges.connection);
+    let (about, name, check) = (AlertTarget::server(server), &server.profile.name, shown.compute.required_check(server));
+    let off = off_network(shown.compute, server, facts.gauges.connection);
     if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
         // An outage is over once the server serves, not when it merely starts again or fails in
         // another way.
         findings.undecided.extend(OUTAGES.map(|kind| about.id(kind)));
     }
-    let outage = outage(&about, (vps, facts), check.as_ref());
+    let outage = outage(&about, (server, facts), check.as_ref());
     // A server that has missed a check is about to have an alert that says more.
     let is_out = outage.is_some()
         || (check.is_some() && !facts.is_proven)
         || off.is_some()
         || facts.condition != Some(ServerCondition::Running)
-        || shown.compute.state_of(vps) != VpsState::Running;
+        || shown.compute.state_of(server) != ServerPhase::Running;
     outage.into_iter().for_each(|alert| {
         findings.add(alert, has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true))
     });
@@ -323,7 +323,7 @@ fn of_server(
     of_ports(&about, facts.gauges, findings);
     of_guest(shown, &about, facts, findings);
     audio::of_server(&about, &facts.audio, findings);
-    of_limits(shown, (vps, &about), facts.gauges, findings);
+    of_limits(shown, (server, &about), facts.gauges, findings);
     let (listing, advice) = (
         &format!("`palisade server phones {name}` lists the phones"),
         &format!("`palisade server logs {name}` shows its output"),
@@ -331,7 +331,7 @@ fn of_server(
     phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
 }
 
-fn outage(about: &AlertTarget, (vps, facts): (&Vps, &ServerFacts), check: Option<&HealthCheckSetting>) -> Option<Alert> {
+fn outage(about: &AlertTarget, (server, facts): (&Server, &ServerFacts), check: Option<&HealthCheckSetting>) -> Option<Alert> {
     let name = about.name();
     let (output, restart) = (
         format!("`palisade server logs {name}` shows its output"),
@@ -351,7 +351,7 @@ fn outage(about: &AlertTarget, (vps, facts): (&Vps, &ServerFacts), check: Option
             about.alert(AlertKind::ServerSilent, &text, &remedy)
         }
         ServerCondition::Paused if facts.pause == Some(PauseReason::PoolFull) => {
-            let text = format!("{name} is paused, since its pool {} is full", vps.place.pool);
+            let text = format!("{name} is paused, since its pool {} is full", server.place.pool);
             let remedy = "it resumes once the pool has space: delete snapshots, or move another VM";
             about.alert(AlertKind::ServerPaused, &text, remedy)
         }
@@ -443,7 +443,7 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
     findings.found.push(about.alert(AlertKind::SnapshotUnclean, &format!("{name}: {text}"), &remedy));
 }
 
-fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &AlertTarget), gauges: Gauges, findings: &mut Findings) {
+fn of_limits(shown: Hosting<'_>, (server, about): (&Server, &AlertTarget), gauges: Gauges, findings: &mut Findings) {
     let (name, log) = (about.name(), &shown.views.mail.alerts);
     let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
         let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
@@ -453,7 +453,7 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &AlertTarget), gauges: Gau
         }
     };
     // Without a size of its own, a disk has a share of its pool, and the pool has the warning.
-    let size = VpsOption::disk_bytes(&vps.profile.options).copied();
+    let size = ServerOption::disk_bytes(&server.profile.options).copied();
     let disk = gauges.disk.map(|fill| {
         let is_full = fill.limit.saturating_sub(fill.used) < MIN_ROOM_BYTES;
         (LimitUsage { limit: size.unwrap_or(u64::MAX), ..fill }, is_full)
@@ -463,12 +463,12 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &AlertTarget), gauges: Gau
         (AlertKind::ServerDiskFull, "its disk is full, so it can store no voicemail"),
     ];
     let remedy = match size {
-        Some(_) if shown.views.compute.store_of(vps) == Some(StoreKind::Btrfs) => format!(
+        Some(_) if shown.views.compute.store_of(server) == Some(StoreKind::Btrfs) => format!(
             "delete files in it, or run `palisade server set {name} --disk SIZE`. A database that rewrites its pages \
              can count twice its size, until its files are rebuilt, as by `OPTIMIZE TABLE` or `VACUUM`"
         ),
         Some(_) => format!("delete files in it, or run `palisade server set {name} --disk SIZE`"),
-        None => format!("delete files in it, or make room in its pool {}", vps.place.pool),
+        None => format!("delete files in it, or make room in its pool {}", server.place.pool),
     };
     judge(disk, texts, &remedy);
     let texts = [

@@ -3,13 +3,13 @@
 use log_format::event::Trunks;
 
 use super::{AlertTarget, AlertKind, Findings};
-use crate::decide::Vps;
+use crate::decide::Server;
 use crate::read::Hosting;
 
 /// The forwards that a server lacks, and the command that gives them back.
-pub fn forwards_lost_text(vps: &Vps) -> Option<(String, String)> {
-    let (name, lost) = (&vps.profile.name, vps.lost.outside()?);
-    let command = match vps.forwards() {
+pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
+    let (name, lost) = (&server.profile.name, server.lost.outside()?);
+    let command = match server.forwards() {
         None => format!("`palisade server forward move {name} --at ADDRESS` restores them at that address"),
         Some(_) => format!("add others with `palisade server forward add {name}`"),
     };
@@ -17,8 +17,8 @@ pub fn forwards_lost_text(vps: &Vps) -> Option<(String, String)> {
 }
 
 /// These names that a server lacks, and the command that gives one back.
-pub fn names_lost_text(vps: &Vps, names: &[String]) -> Option<(String, String)> {
-    let (server, first) = (&vps.profile.name, names.first()?);
+pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, String)> {
+    let (server, first) = (&server.profile.name, names.first()?);
     Some((
         format!("the certificate in {server} is not renewed for {}", names.join(", ")),
         format!("if that name should point there, run `palisade certificate add {first} --for {server}`"),
@@ -27,17 +27,17 @@ pub fn names_lost_text(vps: &Vps, names: &[String]) -> Option<(String, String)> 
 
 /// A copy whose trunks are off stands beside its original, and needs neither.
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let is_lacking = |vps: &&Vps| !vps.lost.is_empty() && vps.is_on && vps.profile.trunks() == Trunks::On;
-    for vps in shown.compute.servers().filter(is_lacking) {
-        let mut names = vps.lost.names.clone();
+    let is_lacking = |server: &&Server| !server.lost.is_empty() && server.is_on && server.profile.trunks() == Trunks::On;
+    for server in shown.compute.servers().filter(is_lacking) {
+        let mut names = server.lost.names.clone();
         names.retain(|name| shown.compute.certificate(name).is_none());
         let all = [
-            (AlertKind::ForwardsLost, forwards_lost_text(vps)),
-            (AlertKind::CertificateNameLost, names_lost_text(vps, &names)),
+            (AlertKind::ForwardsLost, forwards_lost_text(server)),
+            (AlertKind::CertificateNameLost, names_lost_text(server, &names)),
         ];
         for (kind, (text, command)) in all.into_iter().filter_map(|(kind, words)| Some((kind, words?))) {
             let remedy = format!("{command}; if it needs none, dismiss this alert");
-            findings.found.push(AlertTarget::server(vps).alert(kind, &text, &remedy));
+            findings.found.push(AlertTarget::server(server).alert(kind, &text, &remedy));
         }
     }
 }

@@ -7,7 +7,7 @@ use log_format::event::Alert;
 
 use super::{AlertTarget, AlertKind, Findings, is_working};
 use crate::cluster_view::ClusterView;
-use crate::decide::Vps;
+use crate::decide::Server;
 use crate::read::{Hosting, counted};
 use crate::readiness::{Gap, GapKind, Readiness};
 
@@ -53,16 +53,16 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     let has_defaults = compute.defaults().is_some();
     let mut gaps = Readiness::of(shown, cluster, |_| true).gaps;
     gaps.retain_mut(|gap| {
-        let is_young = |vps: &Vps| shown.now.since(vps.created_at) < TIME_FOR_FIRST_COPIES;
+        let is_young = |server: &Server| shown.now.since(server.created_at) < TIME_FOR_FIRST_COPIES;
         gap.servers
-            .retain(|vps| !(has_own_alert(shown, gap.kind, vps) || (is_at_work(gap.kind) && is_young(vps))));
+            .retain(|server| !(has_own_alert(shown, gap.kind, server) || (is_at_work(gap.kind) && is_young(server))));
         !gap.servers.is_empty()
             || gap.kind == GapKind::NoRecipient
             || (gap.kind == GapKind::NoMailServer && has_servers)
     });
     let is_host_out = compute.engine_hosts().chain(cluster.voters.iter().copied()).any(|host| {
         !shown.is_active(host)
-            || (compute.servers().any(|vps| vps.place.host == host) && !is_working(shown, host))
+            || (compute.servers().any(|server| server.place.host == host) && !is_working(shown, host))
     });
     for kind in [
         AlertKind::WouldNotSurvive,
@@ -87,18 +87,18 @@ const fn is_at_work(gap: GapKind) -> bool {
 }
 
 /// Whether an alert about the server itself, its job or its pool says the same.
-fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
+fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
     if gap == GapKind::PoolNotShared
-        || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&vps.place))
+        || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&server.place))
     {
         let has_fault = |host| shown.compute.faults_of(host).next().is_some();
-        return shown.compute.sharing_hosts(vps).any(|own| has_fault(own.host));
+        return shown.compute.sharing_hosts(server).any(|own| has_fault(own.host));
     }
-    let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&vps.id));
+    let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&server.id));
     (is_at_work(gap) || gap == GapKind::OldReplica)
-        && (shown.compute.protection_gap(vps).is_some()
-            || shown.has_late_recovery_point(vps)
-            || shown.has_late_backup(vps)
+        && (shown.compute.protection_gap(server).is_some()
+            || shown.has_late_recovery_point(server)
+            || shown.has_late_backup(server)
             || is_failing())
 }
 

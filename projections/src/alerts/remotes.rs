@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::tracker::AT_LIMIT_PERCENT;
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{RepositoryState, SiteState, Vps};
+use crate::decide::{RepositoryState, SiteState, Server};
 use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
@@ -95,11 +95,11 @@ fn unreachable(state: &SiteState, about: &AlertTarget) -> Option<Alert> {
 }
 
 fn took_over(shown: Hosting<'_>, site: &str, about: &AlertTarget) -> Option<Alert> {
-    let away = |vps: &Vps| shown.compute.taken_over_by(vps.id).filter(|away| away.site == site);
+    let away = |server: &Server| shown.compute.taken_over_by(server.id).filter(|away| away.site == site);
     let since = shown.compute.servers().filter_map(away).map(|away| away.since).min()?;
     let text = format!("the site {site} runs servers of this cluster");
     let remedy = format!("`palisade site failback {site} --all` fetches them back");
-    let servers = shown.compute.servers().filter(|vps| away(vps).is_some());
+    let servers = shown.compute.servers().filter(|server| away(server).is_some());
     Some(Alert { since, ..with_servers(about.alert(AlertKind::SiteTookOver, &text, &remedy), servers) })
 }
 

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Alert, VpsNetwork};
+use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
 use super::{AlertTarget, AlertKind, Findings, is_working};
-use crate::decide::{AddressFailover, MoveWarning, TunnelState, Unreachable, Vps, VpsState, obstacle_text};
+use crate::decide::{AddressFailover, MoveWarning, TunnelState, Unreachable, Server, ServerPhase, obstacle_text};
 use crate::read::Hosting;
 
 /// How long after a server's start a hook may be at work without an alert.
 const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
 
 /// Why an address does not lead to its server, in words.
-pub fn unreachable_text(vps: &Vps, address: IpAddr, cause: Unreachable) -> String {
+pub fn unreachable_text(server: &Server, address: IpAddr, cause: Unreachable) -> String {
     let why = match cause {
         Unreachable::HookPending => "the hook of its network has not switched it yet",
         Unreachable::HookFailed => "the hook of its network has failed, and is being retried",
@@ -25,17 +25,17 @@ pub fn unreachable_text(vps: &Vps, address: IpAddr, cause: Unreachable) -> Strin
         Unreachable::PortInUse => "a program of the host listens on a forwarded port",
         Unreachable::NoNetwork => "the server has left the network to which its forwards lead",
     };
-    format!("{address} does not lead to {}: {why}", vps.profile.name)
+    format!("{address} does not lead to {}: {why}", server.profile.name)
 }
 
 /// What a start on another host would mean, in words.
 pub fn move_warning_text(
     shown: Hosting<'_>,
-    vps: &Vps,
+    server: &Server,
     warning: MoveWarning,
-    network: &VpsNetwork,
+    network: &ServerNetwork,
 ) -> String {
-    let (server, name) = (&vps.profile.name, &network.name);
+    let (server, name) = (&server.profile.name, &network.name);
     let join = format!("`palisade network set {name} --span on`");
     match warning {
         MoveWarning::PartsServers => format!(
@@ -61,14 +61,14 @@ pub fn move_warning_text(
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
-    for vps in compute.servers().filter(|vps| vps.is_on) {
-        let found = compute.unreachable(vps);
+    for server in compute.servers().filter(|server| server.is_on) {
+        let found = compute.unreachable(server);
         let is_at_work = matches!(found, Some((_, Unreachable::HookPending)))
-            && shown.now.since(vps.condition.1) < TIME_FOR_HOOK;
-        if is_at_work || compute.state_of(vps) != VpsState::Running || !is_working(shown, vps.place.host) {
-            findings.undecided.insert(AlertTarget::server(vps).id(AlertKind::AddressUnreachable));
+            && shown.now.since(server.condition.1) < TIME_FOR_HOOK;
+        if is_at_work || compute.state_of(server) != ServerPhase::Running || !is_working(shown, server.place.host) {
+            findings.undecided.insert(AlertTarget::server(server).id(AlertKind::AddressUnreachable));
         } else {
-            findings.found.extend(found.map(|(address, cause)| unreachable(vps, address, cause)));
+            findings.found.extend(found.map(|(address, cause)| unreachable(server, address, cause)));
         }
     }
     for host in compute.engine_hosts().filter(|host| compute.faults_of(*host).next().is_some()) {
@@ -125,8 +125,8 @@ fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
     }
 }
 
-fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
-    let forwards = format!("`palisade server forward list {}`", vps.profile.name);
+fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
+    let forwards = format!("`palisade server forward list {}`", server.profile.name);
     let remedy = match cause {
         Unreachable::HookPending | Unreachable::HookFailed => {
             "`palisade network list` has the hook's error; meanwhile switch the address at the provider"
@@ -140,9 +140,9 @@ fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
         Unreachable::PortInUse => format!("compare {forwards} with `ss -lnptu` on the host"),
         Unreachable::NoNetwork => format!("give it its former address, or remove the forwards of {forwards}"),
     };
-    AlertTarget::server(vps).alert(
+    AlertTarget::server(server).alert(
         AlertKind::AddressUnreachable,
-        &unreachable_text(vps, address, cause),
+        &unreachable_text(server, address, cause),
         &remedy,
     )
 }
@@ -184,10 +184,10 @@ fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert>
 }
 
 /// Servers of different customers may never have needed each other.
-fn split(shown: Hosting<'_>, network: &VpsNetwork) -> Option<Alert> {
-    let mut running = Vec::from_iter(shown.compute.servers_on(network).filter(|vps| vps.is_on));
-    running.sort_by_key(|vps| (&vps.profile.partition, vps.place.host));
-    let is_parted = |[one, other]: &&[&Vps; 2]| {
+fn split(shown: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
+    let mut running = Vec::from_iter(shown.compute.servers_on(network).filter(|server| server.is_on));
+    running.sort_by_key(|server| (&server.profile.partition, server.place.host));
+    let is_parted = |[one, other]: &&[&Server; 2]| {
         one.profile.partition == other.profile.partition && one.place.host != other.place.host
     };
     let [one, other] = running.array_windows().find(is_parted)?;

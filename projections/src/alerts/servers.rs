@@ -1,7 +1,7 @@
 //! The troubles of virtual servers and pools that the log shows.
 
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{Vps, VpsState};
+use crate::decide::{Server, ServerPhase};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
 use super::{is_open, is_working};
@@ -10,15 +10,15 @@ use crate::read::{Hosting, filtered_text, hosts_for_servers};
 const POOL_FAULTS: [AlertKind; 3] = [AlertKind::CephDown, AlertKind::PoolGone, AlertKind::PoolReadOnly];
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    for vps in shown.compute.servers() {
-        let about = AlertTarget::server(vps);
-        failure(shown, vps, &about, findings);
+    for server in shown.compute.servers() {
+        let about = AlertTarget::server(server);
+        failure(shown, server, &about, findings);
         findings.found.extend(
-            [filtered_packets(shown, vps, &about), stranded(shown, vps, &about), trunks_off(vps, &about)]
+            [filtered_packets(shown, server, &about), stranded(shown, server, &about), trunks_off(server, &about)]
                 .into_iter()
                 .flatten(),
         );
-        if vps.profile.address_filter() == AddressFilter::Observe && !vps.profile.nics.is_empty() {
+        if server.profile.address_filter() == AddressFilter::Observe && !server.profile.nics.is_empty() {
             let name = about.name();
             let text = format!("{name}: spoofed addresses are only observed");
             let remedy = "`palisade server set NAME --address-filter on` drops them";
@@ -40,11 +40,11 @@ pub(super) fn has_pool_fault(shown: Hosting<'_>, place: &PoolRef) -> bool {
     is_open(shown.views, &AlertTarget::pool(place.host, &place.pool), &POOL_FAULTS)
 }
 
-fn failure(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget, findings: &mut Findings) {
-    let state = shown.compute.state_of(vps);
-    let (Condition::Failed(problem), VpsState::Failed) = (&vps.condition.0, state) else {
+fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &mut Findings) {
+    let state = shown.compute.state_of(server);
+    let (Condition::Failed(problem), ServerPhase::Failed) = (&server.condition.0, state) else {
         // A new attempt to start it is not yet a success.
-        if state == VpsState::Starting {
+        if state == ServerPhase::Starting {
             findings.undecided.insert(about.id(AlertKind::ServerFailed));
         }
         return;
@@ -55,15 +55,15 @@ fn failure(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget, findings: &mut Fi
     let name = about.name();
     let remedy = format!("`palisade server show {name}` has more; its host tries again by itself");
     let alert = about.alert(AlertKind::ServerFailed, &format!("{name} has failed"), &remedy);
-    let is_explained = !is_working(shown, vps.place.host) || has_pool_fault(shown, &vps.place);
-    findings.add(Alert { since: vps.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
+    let is_explained = !is_working(shown, server.place.host) || has_pool_fault(shown, &server.place);
+    findings.add(Alert { since: server.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
 }
 
 /// A forced new cluster removes hosts that still have servers.
-fn stranded(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget) -> Option<Alert> {
-    (vps.is_on && shown.compute.is_removed(vps.place.host)).then(|| {
-        let (name, host) = (about.name(), shown.host_name(vps.place.host));
-        let remedy = match shown.compute.best_recovery(vps) {
+fn stranded(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
+    (server.is_on && shown.compute.is_removed(server.place.host)).then(|| {
+        let (name, host) = (about.name(), shown.host_name(server.place.host));
+        let remedy = match shown.compute.best_recovery(server) {
             Some(_) => format!("keep {host} switched off, and run `palisade server takeover --all-of {host} --force --i-know-the-source-is-off`"),
             None => format!("it has no recovery point; run `palisade server remove {name}` and `palisade backup restore {name}`, or take it over at a site"),
         };
@@ -71,8 +71,8 @@ fn stranded(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget) -> Option<Alert>
     })
 }
 
-fn trunks_off(vps: &Vps, about: &AlertTarget) -> Option<Alert> {
-    (vps.is_on && !vps.profile.nics.is_empty() && vps.profile.trunks() == Trunks::Off).then(|| {
+fn trunks_off(server: &Server, about: &AlertTarget) -> Option<Alert> {
+    (server.is_on && !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::Off).then(|| {
         let name = about.name();
         let text = format!(
             "{name}: its trunks are off, so it registers at no carrier and calls only its own phones"
@@ -83,10 +83,10 @@ fn trunks_off(vps: &Vps, about: &AlertTarget) -> Option<Alert> {
     })
 }
 
-fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget) -> Option<Alert> {
-    let mut packets = shown.compute.filtered_packets(vps);
+fn filtered_packets(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
+    let mut packets = shown.compute.filtered_packets(server);
     let first = packets.next()?;
-    let drops = vps.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
+    let drops = server.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
     let (name, verb) = (about.name(), if drops { "drops" } else { "would drop" });
     let more = packets.next().map_or("", |_| ", and others");
     let filter = if first.is_of_guard() { "host" } else { "anti-spoofing filter" };
@@ -111,5 +111,5 @@ fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
         )
     };
     let alert = AlertTarget::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
-    with_servers(alert, shown.compute.servers().filter(|vps| vps.place == *place))
+    with_servers(alert, shown.compute.servers().filter(|server| server.place == *place))
 }

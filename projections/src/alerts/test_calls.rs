@@ -7,13 +7,13 @@ use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
-    for vps in compute.servers().filter(|vps| vps.is_on) {
-        let Some(failed) = compute.test_calls(vps.id).failure() else { continue };
-        let about = AlertTarget::server(vps);
+    for server in compute.servers().filter(|server| server.is_on) {
+        let Some(failed) = compute.test_calls(server.id).failure() else { continue };
+        let about = AlertTarget::server(server);
         if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::TestCallFailed), failed.at) {
             continue;
         }
-        let name = &vps.profile.name;
+        let name = &server.profile.name;
         let text =
             format!("the test call of {name}{} has failed: {}", failed.occasion.describe(), failed.call);
         let remedy = if failed.occasion == TestCallOccasion::RestoreTest {
@@ -27,6 +27,6 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
             )
         };
         let alert = about.alert(AlertKind::TestCallFailed, &text, &remedy);
-        findings.add(alert, compute.is_test_call_overtaken(vps, shown.now));
+        findings.add(alert, compute.is_test_call_overtaken(server, shown.now));
     }
 }

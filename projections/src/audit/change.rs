@@ -67,7 +67,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
             changes.extend(has_password.then(|| hidden("password")));
             changes
         }
-        None if kind == Kind::VpsChanged => differences(states.next_back(), states.next()),
+        None if kind == Kind::ServerChanged => differences(states.next_back(), states.next()),
         None if matches!(event, Event::Compute(_)) => own.filter(|change| change.field != "id").collect(),
         None if mail(event).is_some() => beside_user.collect(),
         None if kind == Kind::SettingsChanged => own.map(by_rule).collect(),

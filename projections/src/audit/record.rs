@@ -16,7 +16,7 @@ use super::change::Change;
 use super::values::Values;
 use super::who::{Author, Who};
 use crate::action::{
-    ONE_TIME_PASSWORD, Target, account, action, events, is_audited, mail, main_event, partition_of_vps,
+    ONE_TIME_PASSWORD, Target, account, action, events, is_audited, mail, main_event, partition_of_server,
     targets,
 };
 use crate::decide::SYSTEM;
@@ -252,8 +252,8 @@ fn tells_more_than_main(envelope: &Envelope) -> bool {
     let mut changed_servers = BTreeSet::new();
     events(envelope).any(|event| {
         let Event::Compute(event) = event else { return false };
-        if let log_format::event::ComputeEvent::VpsChanged(changed) = &**event {
-            let was_changed = !changed_servers.insert(changed.vps);
+        if let log_format::event::ComputeEvent::ServerChanged(changed) = &**event {
+            let was_changed = !changed_servers.insert(changed.server);
             return was_changed && changed.before.partition != changed.after.partition;
         }
         event.kind() == Kind::PartitionDescribed
@@ -277,7 +277,7 @@ fn partitions_of(main: &Event, author: &Author<'_>) -> Vec<String> {
     if main.kind() == Kind::PartitionDescribed {
         return Vec::new();
     }
-    if let Some(partition) = partition_of_vps(main) {
+    if let Some(partition) = partition_of_server(main) {
         return vec![partition.clone()];
     }
     let Some(event) = account(main) else {

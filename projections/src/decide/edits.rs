@@ -30,7 +30,7 @@ const NO_EDITS: [Kind; 16] = [
     Kind::ApiTokenCreated,
     Kind::ApiTokensRevoked,
     Kind::LoginMailOrdered,
-    Kind::VpsEntered,
+    Kind::ServerEntered,
     Kind::CallsRead,
     Kind::AddressBlocked,
     Kind::AddressReleased,
@@ -80,7 +80,7 @@ impl Edits {
             let edited = events().filter_map(edited_resource);
             self.last.extend(edited.map(|edited_resource| (edited_resource, (index, request.id.clone()))));
         }
-        for gone in events().filter(|event| matches!(event.kind(), Kind::VpsRemoved | Kind::UserRemoved)) {
+        for gone in events().filter(|event| matches!(event.kind(), Kind::ServerRemoved | Kind::UserRemoved)) {
             edited_resource(gone).and_then(|edited_resource| self.last.remove(&edited_resource));
         }
         if MAX_EDITED < self.last.len() {

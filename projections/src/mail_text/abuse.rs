@@ -44,7 +44,7 @@ impl Writer<'_> {
     fn fraud_mail(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {
         let NoteObserved { source, victim, account, user_agent, .. } = noted;
         let lead = format!("The telephone system at {victim} has made {}.", fraud_calls(noted));
-        let stop = match self.views.compute.sender_of(*victim).map(|vps| &vps.profile) {
+        let stop = match self.views.compute.sender_of(*victim).map(|server| &server.profile) {
             Some(spec) if spec.is_home_only() => "The server may now make only domestic calls.".to_owned(),
             Some(spec) if let Some(stop) = spec.toll_stop() => format!(
                 "Calls to {stop} are stopped. If they are legitimate, this command lets them go on: palisade calls allow {}.",
@@ -118,7 +118,7 @@ impl Writer<'_> {
 
     fn break_in_mail(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
         let AttackObserved { source, victim, rule, count, user_agent, .. } = attack;
-        let server = self.views.compute.sender_of(*source).map(|vps| &vps.profile);
+        let server = self.views.compute.sender_of(*source).map(|server| &server.profile);
         let name = server.map_or_else(|| "NAME".to_owned(), |spec| visible(&spec.name));
         let lead = format!(
             "The virtual server {} attacks other telephone systems. It has probably been broken into.",

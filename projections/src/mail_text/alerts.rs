@@ -115,7 +115,7 @@ impl Writer<'_> {
             mail = mail.note(format!("`palisade alerts` shows {more} more servers."));
         }
         let holds = rows.iter().filter_map(|row| {
-            Some((row.server, shown.hold_text(shown.compute.vps(row.server.id)?, row.hold?)))
+            Some((row.server, shown.hold_text(shown.compute.server(row.server.id)?, row.hold?)))
         });
         for (server, why) in holds.take(MAX_ROWS) {
             mail = mail.note(format!("{} does not fail over: {}.", visible(&server.name), plain(&why)));

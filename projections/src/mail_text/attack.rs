@@ -12,7 +12,7 @@ use super::{RenderedMail, Writer, visible};
 use crate::address::shown;
 use crate::block_table::network_of;
 use crate::countries::country_name;
-use crate::decide::Vps;
+use crate::decide::Server;
 use crate::read::describe_attack;
 
 pub(super) const RATE_LIMIT_NOTE: &str = "Many attacks arrive at once, so the next ones get no mail of their own for a \
@@ -186,11 +186,11 @@ fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
     [action, "The source address may be spoofed, so it is not blocked".to_owned()]
 }
 
-fn server_text(vps: &Vps) -> String {
+fn server_text(server: &Server) -> String {
     format!(
         "Virtual server {} of the customer {}",
-        visible(&vps.profile.name),
-        visible(&vps.profile.partition)
+        visible(&server.profile.name),
+        visible(&server.profile.partition)
     )
 }
 

@@ -8,7 +8,7 @@ use log_format::event::{
     Event, Evidence, MissingOffice, TokenRestrictions, OutageCause, OutageEnded, Person, PhonesBack, Rule, Sanction,
     Scope, ServerOutage, Subject, SubjectKind, Text, TotpRemoved,
 };
-use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, VpsId};
+use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, ServerId};
 use log_format::time::Timestamp;
 
 use super::{DayOfAttacks, RenderedMail, Writer};
@@ -41,7 +41,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A failover that has just ended.
 fn outage(now: Timestamp) -> OutageRecord {
-    let subject = Subject { id: VpsId::default(), name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let subject = Subject { id: ServerId::default(), name: "pbx1".to_owned(), partition: "acme".to_owned() };
     let [from, copied] = [28, 106].map(|seconds| now.before(Duration::from_secs(seconds)));
     let (host, cause, lost_since) = (Default::default(), OutageCause::HostDown, Some(copied));
     let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
@@ -163,7 +163,7 @@ fn day_of_attacks() -> DayOfAttacks {
 
 fn dead_host(now: Timestamp) -> Alert {
     let server = |(name, partition): (&str, &str)| Subject {
-        id: VpsId::default(),
+        id: ServerId::default(),
         name: name.to_owned(),
         partition: partition.to_owned(),
     };

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::{Fence, RunConfig, Startable, Exclusivity};
-use log_format::event::{BackupExclusion, JobKind, OwnRules, Step, VpsSpec};
+use log_format::event::{BackupExclusion, JobKind, OwnRules, Step, ServerSpec};
 use log_format::ids::HostId;
 
 use super::servers::run_config;
-use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Job, Report, SYSTEM, Vps};
+use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Job, Report, SYSTEM, Server};
 
 /// The servers that should run, and whose data a host has. One that is being made, moved, rolled
 /// back or deleted is left out: only the log knows which of its volumes counts.
@@ -17,22 +17,22 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     let is_waiting = |job: &Job| job.is_failover() && job.result_of(Step::Stop).is_none();
     let is_in_doubt =
         |job: &&Job| job.controls_start_and_stop() && job.work != JobKind::Restart && !is_waiting(job);
-    let in_doubt = BTreeSet::from_iter(compute.open_jobs().filter(is_in_doubt).filter_map(Job::vps));
+    let in_doubt = BTreeSet::from_iter(compute.open_jobs().filter(is_in_doubt).filter_map(Job::server));
     let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|own| compute.sent_to(&own.site.name)));
-    let entry = |vps: &Vps| {
-        let (pool, exclusivity) = if vps.place.host == host {
-            let is_copied = compute.is_leased(vps) || at_sites.contains(&vps.id);
+    let entry = |server: &Server| {
+        let (pool, exclusivity) = if server.place.host == host {
+            let is_copied = compute.is_leased(server) || at_sites.contains(&server.id);
             #[cfg(bug = "nothing_boots_alone")]
             let is_copied = is_copied || log_format::planted::is_on("nothing_boots_alone");
-            (&vps.place.pool, if is_copied { Exclusivity::Replicated } else { Exclusivity::Sole })
+            (&server.place.pool, if is_copied { Exclusivity::Replicated } else { Exclusivity::Sole })
         } else {
-            let point = compute.replicas(vps).rfind(|point| point.place.host == host)?;
-            (!compute.is_shared(&vps.place) && !compute.is_outdated(point)).then_some(())?;
-            (&point.place.pool, Exclusivity::Standby(vps.place.host, point.id))
+            let point = compute.replicas(server).rfind(|point| point.place.host == host)?;
+            (!compute.is_shared(&server.place) && !compute.is_outdated(point)).then_some(())?;
+            (&point.place.pool, Exclusivity::Standby(server.place.host, point.id))
         };
-        let fence = Fence { vps: vps.id, epoch: vps.epoch };
-        let is_wanted = vps.is_on && compute.taken_over_by(vps.id).is_none() && !in_doubt.contains(&vps.id);
-        is_wanted.then(|| Startable { fence, definition: run_config(compute, &vps.profile, pool), exclusivity })
+        let fence = Fence { server: server.id, epoch: server.epoch };
+        let is_wanted = server.is_on && compute.taken_over_by(server.id).is_none() && !in_doubt.contains(&server.id);
+        is_wanted.then(|| Startable { fence, definition: run_config(compute, &server.profile, pool), exclusivity })
     };
     compute.servers().filter_map(entry).collect()
 }
@@ -40,18 +40,18 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
 /// The report about a server that a person has started on a host from a recovery point; `None`:
 /// the log knows of that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
-    let (Exclusivity::Standby(holder, _), vps) = (started.exclusivity, started.fence.vps) else { return None };
+    let (Exclusivity::Standby(holder, _), server) = (started.exclusivity, started.fence.server) else { return None };
     let pool = started.definition.pool.clone();
-    let ran = match compute.vps(vps) {
-        Some(_) => FencingReport::RanAlone { vps, pool, holder },
-        None => FencingReport::RanDeleted(vps, pool, Box::new(settings_of(&started.definition))),
+    let ran = match compute.server(server) {
+        Some(_) => FencingReport::RanAlone { server, pool, holder },
+        None => FencingReport::RanDeleted(server, pool, Box::new(settings_of(&started.definition))),
     };
-    (!compute.knows_volume_at(vps, host)).then_some(Report::Fencing(ran))
+    (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(ran))
 }
 
 /// Enough to look at a server's data, without its network.
-fn settings_of(definition: &RunConfig) -> VpsSpec {
-    VpsSpec {
+fn settings_of(definition: &RunConfig) -> ServerSpec {
+    ServerSpec {
         name: definition.name.clone(),
         partition: SYSTEM.to_owned(),
         engine: definition.engine,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use log_format::event::Leftover;
-use log_format::ids::{RunId, VpsId};
+use log_format::ids::{RunId, ServerId};
 
 use crate::decide::{MAX_RESULTS, Report, RoutineResult};
 
@@ -38,7 +38,7 @@ impl<T> Batch<T> {
 /// The reports that wait. An action adds one item, and is not repeated before that is sent.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Batches {
-    results: Batch<(VpsId, RunId, RoutineResult)>,
+    results: Batch<(ServerId, RunId, RoutineResult)>,
     removed: Batch<Leftover>,
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::leases::HostContext;
 use super::reconciler::Effect;
@@ -22,7 +22,7 @@ const SITE_INTERVAL: Duration = Duration::from_secs(5);
 enum SiteQuery {
     Open,
     /// Since this time the site is known to run these servers. One that does not answer runs none.
-    Answered(Duration, Vec<VpsId>),
+    Answered(Duration, Vec<ServerId>),
 }
 
 /// What one process of a host has heard since its start.
@@ -54,7 +54,7 @@ impl Boot {
         });
     }
 
-    pub(super) fn answered(&mut self, site: &str, taken_over: Vec<VpsId>, now: Duration) {
+    pub(super) fn answered(&mut self, site: &str, taken_over: Vec<ServerId>, now: Duration) {
         if let Some(query) = self.sites.as_mut().and_then(|sites| sites.get_mut(site)) {
             *query = SiteQuery::Answered(now, taken_over);
         }
@@ -72,29 +72,29 @@ impl Boot {
             return false;
         }
         match (&planned.name, &planned.action) {
-            (ActionKey::Power(vps), _) if planned.is_start => {
+            (ActionKey::Power(server), _) if planned.is_start => {
                 self.is_removed
                     || !(is_confirmed || self.is_alone(at.now))
-                    || self.awaits_site(*vps, at, effects)
+                    || self.awaits_site(*server, at, effects)
             }
             (ActionKey::Step(job, ..), Action::StartLeased(_)) => {
-                at.compute.job(*job).and_then(Job::vps).is_some_and(|vps| self.awaits_site(vps, at, effects))
+                at.compute.job(*job).and_then(Job::server).is_some_and(|server| self.awaits_site(server, at, effects))
             }
             // The snapshot of a copy would have outdated data and the present time. A host with an
             // old disk would also repeat the copies in the log that it catches up with.
-            (_, Action::Probed(vps, ..)) | (ActionKey::DetectChanges(vps, _) | ActionKey::Routine(vps, _), _) => {
-                self.awaits_site(*vps, at, effects) || !is_confirmed || is_over(&planned.name, at.compute)
+            (_, Action::Probed(server, ..)) | (ActionKey::DetectChanges(server, _) | ActionKey::Routine(server, _), _) => {
+                self.awaits_site(*server, at, effects) || !is_confirmed || is_over(&planned.name, at.compute)
             }
             _ => false,
         }
     }
 
-    fn awaits_site(&mut self, vps: VpsId, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
+    fn awaits_site(&mut self, server: ServerId, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
         self.sites.iter_mut().flatten().any(|(site, query)| match query {
-            SiteQuery::Open => at.compute.sent_to(site).contains(&vps),
-            SiteQuery::Answered(_, taken_over) if !taken_over.contains(&vps) => false,
+            SiteQuery::Open => at.compute.sent_to(site).contains(&server),
+            SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
             // The site names a server until it has heard of its failback.
-            SiteQuery::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == vps) => {
+            SiteQuery::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == server) => {
                 false
             }
             SiteQuery::Answered(since, _) => {
@@ -112,8 +112,8 @@ impl Boot {
 fn is_over(name: &ActionKey, compute: &Compute) -> bool {
     match name {
         ActionKey::Step(job, step, _) => compute.job(*job).and_then(Job::step) != Some(*step),
-        ActionKey::DetectChanges(vps, run) | ActionKey::Routine(vps, run) => {
-            compute.routine_of(*vps).is_none_or(|routine| routine.run != *run)
+        ActionKey::DetectChanges(server, run) | ActionKey::Routine(server, run) => {
+            compute.routine_of(*server).is_none_or(|routine| routine.run != *run)
         }
         ActionKey::Power(_) | ActionKey::Clear(_) | ActionKey::Spent(_) => false,
     }

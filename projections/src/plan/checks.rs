@@ -2,32 +2,32 @@
 
 use engine_protocol::{ImportResult, HealthProbe, EngineRequest, NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, VpsSpec};
+use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, ServerSpec};
 
 use super::servers::{Action, restore_test_copy_fence, fence, run_config};
-use crate::decide::{Compute, Job, Vps};
+use crate::decide::{Compute, Job, Server};
 
 pub(super) fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
-    let vps = compute.vps(job.vps()?)?;
+    let server = compute.server(job.server()?)?;
     // A question to a machine changes its port, so only one that has a check gets it.
-    let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
-    let probe = health_probe_of(compute, vps, compute.health_check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
-    Some(Action::Probed(vps.id, probe, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
+    let may_ask = server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
+    let probe = health_probe_of(compute, server, compute.health_check_of_copy(server.id, &server.profile)).filter(|_| may_ask);
+    Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(fence(compute, server.id)?, job.snapshot_point())))
 }
 
 /// What a host asks one of its servers for a check; `None` if that is none.
-pub fn health_probe_of(compute: &Compute, vps: &Vps, check: HealthCheckSetting) -> Option<HealthProbe> {
-    HealthProbe::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
+pub fn health_probe_of(compute: &Compute, server: &Server, check: HealthCheckSetting) -> Option<HealthProbe> {
+    HealthProbe::of(check, run_config(compute, &server.profile, &server.place.pool).card)
 }
 
 /// Asks whether a server has the gateway of its first card; `None` if it has no card.
-pub fn gateway_probe(compute: &Compute, vps: &Vps) -> Option<HealthProbe> {
-    card_of(compute, vps).map(HealthProbe::Gateway)
+pub fn gateway_probe(compute: &Compute, server: &Server) -> Option<HealthProbe> {
+    card_of(compute, server).map(HealthProbe::Gateway)
 }
 
 /// The address at which a host calls one of its servers.
-pub fn card_of(compute: &Compute, vps: &Vps) -> Option<NicConfig> {
-    run_config(compute, &vps.profile, &vps.place.pool).card
+pub fn card_of(compute: &Compute, server: &Server) -> Option<NicConfig> {
+    run_config(compute, &server.profile, &server.place.pool).card
 }
 
 pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
@@ -38,14 +38,14 @@ pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     let mut definition = test_boot_config(compute, &profile, &job.at.pool);
     definition.expects_sip =
         point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == ImportResult::ORIGIN;
-    let check = compute.health_check_of_copy(job.vps()?, &profile);
+    let check = compute.health_check_of_copy(job.server()?, &profile);
     definition.test_health_check = Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
     Some(EngineRequest::TestBoot(restore_test_copy_fence(job), definition))
 }
 
 /// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a
 /// site, because a telephone system may listen on those alone.
-fn test_boot_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
+fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
     let mut definition = run_config(compute, profile, pool);
     let own = || profile.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
     let is_known = |own: &NicAddress| {

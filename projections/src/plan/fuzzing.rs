@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use engine_protocol::Manifest;
 use log_format::event::{
     AddressFilter, DEFAULT_PROCESSES, EngineKind, HostCapabilities, LEVEL, LevelRaised, OwnRules,
-    PartitionCreated, Pool, Sealed, StoreKind, Text, Virtualization, VpsNetwork, VpsOption,
+    PartitionCreated, Pool, Sealed, StoreKind, Text, Virtualization, ServerNetwork, ServerOption,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, PairingId, SecretId};
 use log_format::time::Timestamp;
@@ -54,7 +54,7 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
         CommandBody::account(PartitionCreated { partition: CUSTOMER.to_owned() }),
         CommandBody::compute(ComputeCommand::Report(Report::Capabilities(Some(capabilities), 20))),
-        CommandBody::compute(ComputeCommand::add_plain_network(VpsNetwork {
+        CommandBody::compute(ComputeCommand::add_plain_network(ServerNetwork {
             name,
             partition,
             range,
@@ -91,15 +91,15 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
 /// Returns the number of servers and snapshots, none of which may have a loose guard.
 fn count_guarded(model: &Model) -> usize {
     let compute = model.compute();
-    let all = compute.servers().map(|vps| &vps.profile).chain(compute.points().map(|point| &point.profile));
+    let all = compute.servers().map(|server| &server.profile).chain(compute.points().map(|point| &point.profile));
     all.inspect(|spec| {
         assert!(
             spec.address_filter() == AddressFilter::On && spec.allowed_addresses().is_empty(),
             "{spec:?}"
         );
         assert!(spec.priority() == 0 && spec.rules == OwnRules::default(), "{spec:?}");
-        assert!(VpsOption::process_limit(&spec.options) <= DEFAULT_PROCESSES, "{spec:?}");
-        assert!(VpsOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2, "{spec:?}");
+        assert!(ServerOption::process_limit(&spec.options) <= DEFAULT_PROCESSES, "{spec:?}");
+        assert!(ServerOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2, "{spec:?}");
         assert_eq!(spec.partition, SYSTEM);
     })
     .count()
@@ -136,8 +136,8 @@ pub fn site(bytes: &[u8]) -> usize {
             submit(&mut model, CommandBody::compute(ComputeCommand::RemoteReport(report)));
         }
     }
-    for vps in Vec::from_iter(model.compute().points().map(|point| point.vps)) {
-        submit(&mut model, CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver(vps, None))));
+    for server in Vec::from_iter(model.compute().points().map(|point| point.server)) {
+        submit(&mut model, CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver(server, None))));
     }
     count_guarded(&model)
 }
@@ -158,8 +158,8 @@ fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
             parts.map(|part| RemoteReport::ServersReported(site(), part)).collect()
         }
         SiteRequest::Status { open, done } => vec![RemoteReport::Failbacks { site: site(), open, done }],
-        SiteRequest::Return { vps, point, is_last } => {
-            vec![RemoteReport::SnapshotWanted { site: site(), vps, point, is_last }]
+        SiteRequest::Return { server, point, is_last } => {
+            vec![RemoteReport::SnapshotWanted { site: site(), server, point, is_last }]
         }
         // The list of blocks has the reader of feeds, and its own target.
         SiteRequest::Pair(_) | SiteRequest::Points | SiteRequest::Lists { .. } | SiteRequest::Measure => {

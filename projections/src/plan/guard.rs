@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::{Guard, GuardedNetwork};
-use log_format::event::VpsNetwork;
+use log_format::event::ServerNetwork;
 
 use crate::decide::Compute;
 
@@ -15,7 +15,7 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     }
     let used =
         Vec::from_iter(compute.networks().filter(|network| compute.servers_on(network).next().is_some()));
-    let guarded = |network: &&VpsNetwork| GuardedNetwork {
+    let guarded = |network: &&ServerNetwork| GuardedNetwork {
         range: network.range,
         has_only_guests: compute.is_own(network) == Some(true) && !compute.routing_of(network).is_routed,
         has_nat: compute.is_own(network) == Some(true) && compute.services_of(network).has_nat,
@@ -24,12 +24,12 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     let name_servers = used.iter().flat_map(|network| compute.services_of(network).name_servers);
     let forwards = compute
         .forwards()
-        .filter_map(|(vps, forwards)| Some((compute.inside_address(vps)?.1, forwards.outside.clone())));
+        .filter_map(|(server, forwards)| Some((compute.inside_address(server)?.1, forwards.outside.clone())));
     Guard {
         name_servers: Vec::from_iter(BTreeSet::from_iter(name_servers)),
         networks: used.iter().map(guarded).collect(),
-        servers: compute.servers_with_address().map(|(address, vps)| (address, vps.id)).collect(),
-        macs: compute.servers().flat_map(|vps| &vps.profile.nics).map(|card| card.mac).collect(),
+        servers: compute.servers_with_address().map(|(address, server)| (address, server.id)).collect(),
+        macs: compute.servers().flat_map(|server| &server.profile.nics).map(|card| card.mac).collect(),
         forwards: forwards.collect(),
         ..hosts
     }

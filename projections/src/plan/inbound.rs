@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use engine_protocol::{Admitted, Inbound, with_usual_sip_ports};
 use ipnet::IpNet;
-use log_format::event::{PortRange, HealthCheckSetting, VpsOption, VpsSpec};
+use log_format::event::{PortRange, HealthCheckSetting, ServerOption, ServerSpec};
 use log_format::time::Timestamp;
 
-use crate::decide::{KnownSourceState, Vps};
+use crate::decide::{KnownSourceState, Server};
 
 /// A forward of these ports leads to SIP, whichever port that has at the server.
 const FORWARDED_SIP: PortRange = PortRange { first: 5_060, last: 5_061 };
@@ -26,16 +26,16 @@ pub struct SeenPhones {
 
 /// The ports of a server that pass over TCP and UDP whatever its rules say, sorted. `cluster` is
 /// the setting `sip_ports`.
-pub fn sip_ports(cluster: &[PortRange], profile: &VpsSpec) -> Vec<PortRange> {
+pub fn sip_ports(cluster: &[PortRange], profile: &ServerSpec) -> Vec<PortRange> {
     with_usual_sip_ports(cluster.iter().copied().chain(own_sip_ports(profile)))
 }
 
-fn own_sip_ports(profile: &VpsSpec) -> Vec<PortRange> {
+fn own_sip_ports(profile: &ServerSpec) -> Vec<PortRange> {
     let mut ports = Vec::new();
-    if let Some(HealthCheckSetting::Sip(port)) = VpsOption::check(&profile.options) {
+    if let Some(HealthCheckSetting::Sip(port)) = ServerOption::check(&profile.options) {
         ports.push(PortRange::single(*port));
     }
-    let outside = VpsOption::reachability(&profile.options).and_then(|granted| granted.outside());
+    let outside = ServerOption::reachability(&profile.options).and_then(|granted| granted.outside());
     for forward in outside.iter().flat_map(|outside| &outside.forwards) {
         if FORWARDED_SIP.has(forward.ports.first) && FORWARDED_SIP.has(forward.ports.last) {
             ports.push(forward.to_ports());
@@ -53,26 +53,26 @@ fn unusual(mut ports: Vec<PortRange>) -> Vec<PortRange> {
 /// What the engine service needs for these servers. `sip_ports` are those of all servers, and
 /// `seen` tells the phones of the server with these addresses.
 pub fn inbound(
-    servers: &[&Vps],
+    servers: &[&Server],
     sip_ports: Vec<PortRange>,
     known_sources: impl Iterator<Item = KnownSourceState>,
     seen: impl Fn(&[IpAddr]) -> SeenPhones,
 ) -> Inbound {
     let mut proofs = BTreeMap::<IpAddr, Vec<KnownSourceState>>::new();
-    if servers.iter().any(|vps| vps.profile.ports().names_phones()) {
+    if servers.iter().any(|server| server.profile.ports().names_phones()) {
         for pair in known_sources.filter(|pair| 0 < pair.accounts) {
             proofs.entry(pair.system).or_default().push(pair);
         }
     }
     let mut admitted = Vec::new();
-    for vps in servers {
+    for server in servers {
         let mut phones = Vec::new();
-        if vps.profile.ports().names_phones() {
-            let addresses = Vec::from_iter(vps.profile.addresses().map(|given| given.address));
+        if server.profile.ports().names_phones() {
+            let addresses = Vec::from_iter(server.profile.addresses().map(|given| given.address));
             let proven = addresses.iter().filter_map(|address| proofs.get(address)).flatten();
-            phones = phones_among(&Vec::from_iter(proven.copied()), seen(&addresses), vps.created_at);
+            phones = phones_among(&Vec::from_iter(proven.copied()), seen(&addresses), server.created_at);
         }
-        admitted.push(Admitted { vps: vps.id, sip_ports: own_sip_ports(&vps.profile), phones });
+        admitted.push(Admitted { server: server.id, sip_ports: own_sip_ports(&server.profile), phones });
     }
     admitted.retain(|server| !server.sip_ports.is_empty() || !server.phones.is_empty());
     share_places(&mut admitted);
@@ -113,7 +113,7 @@ mod tests {
     use std::net::Ipv4Addr;
     use std::time::Duration;
 
-    use log_format::ids::VpsId;
+    use log_format::ids::ServerId;
 
     use super::*;
 
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn a_server_with_too_many_phones_takes_no_place_of_another() {
         let server = |count: u32| Admitted {
-            vps: VpsId::default(),
+            server: ServerId::default(),
             sip_ports: Vec::new(),
             phones: (0..count).map(|number| IpAddr::from(Ipv4Addr::from(number))).collect(),
         };

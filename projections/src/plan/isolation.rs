@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use engine_protocol::{Inbound, Isolation, Reach, tunnel_address};
-use log_format::event::{JobKind, NetworkRouting, VpsNetwork};
+use log_format::event::{JobKind, NetworkRouting, ServerNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, Job, SYSTEM, Vps};
+use crate::decide::{Compute, Job, SYSTEM, Server};
 
 /// The addresses and ports at which the cluster's hosts listen.
 #[derive(Debug, Clone, Default)]
@@ -30,24 +30,24 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
         hosts.extend(compute.engine_hosts().map(|host| IpAddr::from(tunnel_address(host))));
     }
     hosts.extend(own_networks.map(|network| network.gateway));
-    let private: Vec<&VpsNetwork> =
+    let private: Vec<&ServerNetwork> =
         compute.networks().filter(|network| network.partition != SYSTEM).collect();
     let comes = |job: &&Job| matches!(&job.work, JobKind::Move { to } | JobKind::Takeover { to, .. } if to.host == host);
-    let coming: BTreeSet<_> = compute.open_jobs().filter(comes).filter_map(Job::vps).collect();
-    let reach = |vps: &Vps| {
-        let partition = vps.profile.partition.as_str();
+    let coming: BTreeSet<_> = compute.open_jobs().filter(comes).filter_map(Job::server).collect();
+    let reach = |server: &Server| {
+        let partition = server.profile.partition.as_str();
         let open = private.iter().filter(|network| compute.is_open_to(network, partition));
         let networks = (partition != SYSTEM).then(|| open.map(|network| network.range).collect());
-        Reach { vps: vps.id, networks, console: compute.reaches_console(vps) }
+        Reach { server: server.id, networks, console: compute.reaches_console(server) }
     };
-    let servers = || compute.servers().filter(|vps| vps.place.host == host || coming.contains(&vps.id));
+    let servers = || compute.servers().filter(|server| server.place.host == host || coming.contains(&server.id));
     Isolation {
         hosts: hosts.into_iter().collect(),
         peer_ports: peer_ports.into_iter().collect(),
         console_ports: cluster.console_ports.into_iter().collect(),
         private_networks: private.iter().map(|network| network.range).collect(),
         servers: servers().map(reach).collect(),
-        unplugged: servers().filter(|vps| compute.is_suspended(vps)).map(|vps| vps.id).collect(),
+        unplugged: servers().filter(|server| compute.is_suspended(server)).map(|server| server.id).collect(),
         inbound: Inbound::default(),
     }
 }

@@ -12,7 +12,7 @@ use log_format::event::{HostFault, JobKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Job, OutageReason, Report, Vps};
+use crate::decide::{Compute, Job, OutageReason, Report, Server};
 
 /// How long a lost uplink or a broken pool lasts before servers leave. By then the other hosts have
 /// reported it too, if they share it.
@@ -63,18 +63,18 @@ impl Lapses {
             matches!(job.work, JobKind::Takeover { is_forced: false, .. })
                 && compute.may_lapse(job)
                 && job
-                    .vps()
-                    .and_then(|id| compute.vps(id))
-                    .is_some_and(|vps| !compute.needs_claims(vps) && self.has_ended(compute, vps, leader))
+                    .server()
+                    .and_then(|id| compute.server(id))
+                    .is_some_and(|server| !compute.needs_claims(server) && self.has_ended(compute, server, leader))
         };
         let lapsed = compute.open_jobs().filter(has_lapsed).map(|job| Report::Lapsed(job.id));
         // A failover begins only once it need not wait, so a host that returns sooner keeps its
         // servers.
-        let is_due = |vps: &&Vps| {
-            let has_waited = match compute.outage_of(vps) {
+        let is_due = |server: &&Server| {
+            let has_waited = match compute.outage_of(server) {
                 Some((OutageReason::Host, _)) => {
-                    self.is_off_network(compute, vps, leader)
-                        && compute.awaited_until(vps.place.host).is_none_or(|end| end <= leader.log_now)
+                    self.is_off_network(compute, server, leader)
+                        && compute.awaited_until(server.place.host).is_none_or(|end| end <= leader.log_now)
                 }
                 Some((OutageReason::Pool, since)) => FAULT_SETTLES <= leader.log_now.since(since),
                 // A switch or a router that returns does so for one host after the other.
@@ -83,29 +83,29 @@ impl Lapses {
                 }
                 None => false,
             };
-            has_waited && matches!(compute.failover_of(vps, leader.log_now), Some(Ok(_)))
+            has_waited && matches!(compute.failover_of(server, leader.log_now), Some(Ok(_)))
         };
         let is_down =
             |host: &HostId| compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some();
         let down = compute.engine_hosts().filter(is_down);
         let failing = down.flat_map(|host| compute.servers_by_priority(host)).filter(is_due);
-        lapsed.chain(failing.map(|vps| Report::FailOver(vps.id))).collect()
+        lapsed.chain(failing.map(|server| Report::FailOver(server.id))).collect()
     }
 
     /// Only a silent server fails over if its gateway may renew its lease. Its takeover then claims it.
-    fn is_off_network(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
+    fn is_off_network(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         #[cfg(bug = "answering_server_fails_over")]
-        if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(vps) {
+        if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(server) {
             return true;
         }
-        match compute.needs_claims(vps) {
-            true => compute.unanswered_since(vps.id).is_some(),
-            false => self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader),
+        match compute.needs_claims(server) {
+            true => compute.unanswered_since(server.id).is_some(),
+            false => self.has_ended(compute, server, leader) || self.is_unplugged(compute, server, leader),
         }
     }
 
-    fn has_ended(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
-        let (host, elected) = (vps.place.host, leader.since);
+    fn has_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+        let (host, elected) = (server.place.host, leader.since);
         #[cfg(bug = "new_leader_trusts_its_silence")]
         let elected = match log_format::planted::is_on("new_leader_trusts_its_silence") {
             true => Duration::ZERO,
@@ -115,26 +115,26 @@ impl Lapses {
         let renewed = heard.map_or(elected, |heard| elected.max(*heard));
         #[cfg(bug = "renewals_ignored")]
         let renewed = if log_format::planted::is_on("renewals_ignored") { elected } else { renewed };
-        renewed + compute.wait_after_renewal(vps) <= leader.now
-            && self.has_long_lease_ended(compute, vps, leader)
+        renewed + compute.wait_after_renewal(server) <= leader.now
+            && self.has_long_lease_ended(compute, server, leader)
     }
 
-    fn has_long_lease_ended(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
-        let (host, wait) = (vps.place.host, compute.wait_after_stop(vps));
+    fn has_long_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+        let (host, wait) = (server.place.host, compute.wait_after_stop(server));
         let seen = self.seen.get(&host).filter(|seen| seen.0 == compute.leases_of(host).since);
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
     }
 
     /// Whether a server is likely off the network since its host has stalled, or its engine service
     /// is down. That is no proof, so its takeover waits for the lease once more.
-    fn is_unplugged(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
-        let (host, has_passed) = (vps.place.host, |wait, since| wait <= leader.log_now.since(since));
+    fn is_unplugged(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+        let (host, has_passed) = (server.place.host, |wait, since| wait <= leader.log_now.since(since));
         compute.host(host).is_some_and(|known| {
             let lease = Duration::from_secs(known.lease_seconds.into());
-            (!known.is_answering && has_passed(compute.wait_after_renewal(vps), known.failed_at))
+            (!known.is_answering && has_passed(compute.wait_after_renewal(server), known.failed_at))
                 || compute
                     .fault_since(host, &HostFault::Stalled)
                     .is_some_and(|since| has_passed(lease, since))
-        }) && !compute.is_away(vps.place.host)
+        }) && !compute.is_away(server.place.host)
     }
 }

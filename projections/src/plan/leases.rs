@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
 use log_format::event::{LeaseAbsence, FenceStage, LeasePolicy, LeasesWaived, Problem, ProblemCode};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use self::grants::{ConfirmedReleases, Lists};
@@ -74,9 +74,9 @@ enum Purpose {
         /// The lease that the host wants to promise.
         seconds: u32,
         /// The waived servers that get a lease again.
-        resumed: Vec<(VpsId, Timestamp)>,
+        resumed: Vec<(ServerId, Timestamp)>,
         /// The servers whose stage of fencing it completes.
-        staged: Vec<(VpsId, Timestamp)>,
+        staged: Vec<(ServerId, Timestamp)>,
     },
     /// It releases leases, or renews promised ones, which needs no majority.
     Alone,
@@ -125,7 +125,7 @@ pub struct Leases {
     inherited: Option<Timestamp>,
     /// The waivers under which no lease may be released, since a report that ends them may be on
     /// its way. It has at most one entry for each server of the host.
-    spent: BTreeMap<VpsId, Timestamp>,
+    spent: BTreeMap<ServerId, Timestamp>,
     /// What the engine service last said of its kernel; `None`: it has not answered, or is older.
     unplugs: Option<bool>,
     releases: ConfirmedReleases,
@@ -234,7 +234,7 @@ impl Leases {
             !lists.revoked.is_empty()
                 || !lists.staged.is_empty()
                 || !lists.renewed.is_empty()
-                || (at.compute.servers().any(|vps| vps.place.host == self.host)
+                || (at.compute.servers().any(|server| server.place.host == self.host)
                     && !self.releases.cover(&lists))
         };
         self.wanted.is_some()
@@ -276,10 +276,10 @@ impl Leases {
         let known = at.compute.leases_of(self.host);
         if self.inherited.is_none() {
             self.inherited = Some(known.since);
-            let own = at.compute.servers().filter(|vps| vps.place.host == self.host);
-            self.spent = own.filter_map(|vps| Some((vps.id, vps.waived_at?))).collect();
+            let own = at.compute.servers().filter(|server| server.place.host == self.host);
+            self.spent = own.filter_map(|server| Some((server.id, server.waived_at?))).collect();
         }
-        self.spent.retain(|id, spent| at.compute.vps(*id).is_some_and(|vps| vps.waived_at == Some(*spent)));
+        self.spent.retain(|id, spent| at.compute.server(*id).is_some_and(|server| server.waived_at == Some(*spent)));
         self.report_absence(at, effects);
         if known.policy.absence != Some(LeaseAbsence::ShutDown) && self.absence() != Some(LeaseAbsence::ShutDown) {
             self.renew(at, asked, effects);

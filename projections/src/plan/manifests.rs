@@ -2,11 +2,11 @@
 
 use engine_protocol::{Manifest, ManifestAddress, ManifestCard};
 use ipnet::IpNet;
-use log_format::event::{JobKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, VpsOption, VpsSpec};
-use log_format::ids::{ClusterId, Epoch, HostId, VpsId};
+use log_format::event::{JobKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, ServerOption, ServerSpec};
+use log_format::ids::{ClusterId, Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, FoundRecoveryPoint, Job, SYSTEM, Vps};
+use crate::decide::{Compute, FoundRecoveryPoint, Job, SYSTEM, Server};
 
 /// Writes the manifests of one cluster.
 #[derive(Debug, Clone, Copy)]
@@ -19,8 +19,8 @@ pub struct Manifests<'a> {
 
 impl Manifests<'_> {
     /// The manifest of a server's volume.
-    pub fn of_server(self, vps: &Vps) -> Manifest {
-        self.of_spec(vps.id, &vps.profile, vps.created_at)
+    pub fn of_server(self, server: &Server) -> Manifest {
+        self.of_spec(server.id, &server.profile, server.created_at)
     }
 
     /// The manifest of a snapshot, a recovery point or a backup.
@@ -33,31 +33,31 @@ impl Manifests<'_> {
                 None
             },
             answers_sip: self.compute.facts(point).is_some_and(|facts| facts.answered_sip),
-            ..self.of_spec(point.vps, &point.profile, point.taken_at)
+            ..self.of_spec(point.server, &point.profile, point.taken_at)
         }
     }
 
     /// The manifest of the snapshot that a job has taken and is copying.
     pub fn of_copy(self, job: &Job) -> Option<Manifest> {
-        let (vps, taken) = (self.compute.vps(job.vps()?)?, job.result_of(Step::Snapshot)?);
+        let (server, taken) = (self.compute.server(job.server()?)?, job.result_of(Step::Snapshot)?);
         Some(Manifest {
             point: Some(job.point()),
             answers_sip: taken.output.has_answered(),
-            ..self.of_spec(vps.id, &vps.profile, taken.at)
+            ..self.of_spec(server.id, &server.profile, taken.at)
         })
     }
 
     /// The settings in a manifest that was found in a pool or a repository. The name of a partition
     /// means nothing outside its own cluster.
-    pub fn spec_in(self, manifest: &Manifest) -> VpsSpec {
+    pub fn spec_in(self, manifest: &Manifest) -> ServerSpec {
         let spec = manifest.spec();
-        if manifest.cluster == self.cluster { spec } else { VpsSpec { partition: SYSTEM.to_owned(), ..spec } }
+        if manifest.cluster == self.cluster { spec } else { ServerSpec { partition: SYSTEM.to_owned(), ..spec } }
     }
 
     /// The manifests of the volumes on a host, each with its pool and its server's epoch.
     pub fn of_volumes_on(self, host: HostId) -> impl Iterator<Item = (String, Epoch, Manifest)> {
-        let own = self.compute.servers().filter(move |vps| vps.place.host == host);
-        own.map(move |vps| (vps.place.pool.clone(), vps.epoch, self.of_server(vps)))
+        let own = self.compute.servers().filter(move |server| server.place.host == host);
+        own.map(move |server| (server.place.pool.clone(), server.epoch, self.of_server(server)))
     }
 
     /// The manifests of the copies that are on their way to a host, each with its pool. So a copy
@@ -70,7 +70,7 @@ impl Manifests<'_> {
         })
     }
 
-    fn of_spec(self, id: VpsId, spec: &VpsSpec, taken_at: Timestamp) -> Manifest {
+    fn of_spec(self, id: ServerId, spec: &ServerSpec, taken_at: Timestamp) -> Manifest {
         let address = |own: &NicAddress| {
             let network =
                 self.compute.network(&own.network).filter(|network| network.range.contains(&own.address));
@@ -90,11 +90,11 @@ impl Manifests<'_> {
         let mut spec = spec.clone();
         let own = spec.reachability().clone();
         spec.drop_reachability();
-        let ports = VpsOption::ports(&spec.options).cloned();
+        let ports = ServerOption::ports(&spec.options).cloned();
         let trunk_prefixes = spec.trunk_prefixes().to_vec();
-        spec.options.retain(|option| !matches!(option, VpsOption::Ports(_) | VpsOption::TrunkPrefixes(_)));
+        spec.options.retain(|option| !matches!(option, ServerOption::Ports(_) | ServerOption::TrunkPrefixes(_)));
         // A stop belongs to an alert of this cluster.
-        spec.options.retain(|option| !matches!(option, VpsOption::TollStop(_)));
+        spec.options.retain(|option| !matches!(option, ServerOption::TollStop(_)));
         Manifest {
             format: Manifest::FORMAT,
             name: spec.name.clone(),
@@ -126,7 +126,7 @@ impl Manifests<'_> {
 /// The copy that a manifest describes; `None` if it describes a volume.
 pub fn found_copy(manifest: &Manifest, bytes: Option<u64>) -> Option<FoundRecoveryPoint> {
     Some(FoundRecoveryPoint {
-        vps: manifest.id,
+        server: manifest.id,
         point: manifest.point?,
         taken_at: manifest.taken_at,
         label: manifest.label.clone(),

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use engine_protocol::Counters;
 use log_format::event::{ServerUsage, Subject, Usage, UsageRecorded};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -121,7 +121,7 @@ impl OpenDays {
 pub struct Meter {
     /// What it has added up.
     pub open: OpenDays,
-    last: Vec<(VpsId, Counters)>,
+    last: Vec<(ServerId, Counters)>,
     /// The boot and the uptime of the last reading.
     #[serde(default)]
     read_at: Option<(String, Duration)>,

@@ -127,7 +127,7 @@ impl PartitionsChange {
                 ComputeEvent::PartitionListed(_)
                 | ComputeEvent::PartitionDelisted(_)
                 | ComputeEvent::PartitionCountriesSet(_) => true,
-                ComputeEvent::VpsAdded(_) | ComputeEvent::VpsChanged(_) | ComputeEvent::VpsRemoved(_) => {
+                ComputeEvent::ServerAdded(_) | ComputeEvent::ServerChanged(_) | ComputeEvent::ServerRemoved(_) => {
                     has_lists
                 }
                 _ => false,

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, Running};
 use log_format::event::{LeaseAbsence, Condition, Problem, ProblemCode, Step};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use super::batches::{Batches, LONGEST_WAIT};
 use super::boot::Boot;
@@ -154,7 +154,7 @@ impl Reconciler {
     }
 
     /// A site runs these servers of this cluster; none if it does not answer.
-    pub fn site_answered(&mut self, at: HostContext<'_>, site: &str, taken_over: Vec<VpsId>) {
+    pub fn site_answered(&mut self, at: HostContext<'_>, site: &str, taken_over: Vec<ServerId>) {
         self.boot.answered(site, taken_over, at.now);
     }
 
@@ -164,8 +164,8 @@ impl Reconciler {
         &mut self,
         at: HostContext<'_>,
         (holder, seconds): (HostId, u32),
-        servers: Vec<VpsId>,
-    ) -> Vec<VpsId> {
+        servers: Vec<ServerId>,
+    ) -> Vec<ServerId> {
         if self.leases.is_confirmed() {
             self.promises.give(at, (holder, seconds), servers)
         } else {
@@ -411,8 +411,8 @@ fn action_after_renewal(
             planned.report(Err(problem)).map(Action::Report)
         }
         (Action::StartLeased(start @ EngineRequest::Start(fence, _)), renewal) => {
-            let needs_no_lease = at.compute.vps(fence.vps).is_some_and(|vps| {
-                !at.compute.has_lease(vps) || (planned.is_start && !at.compute.is_leased(vps))
+            let needs_no_lease = at.compute.server(fence.server).is_some_and(|server| {
+                !at.compute.has_lease(server) || (planned.is_start && !at.compute.is_leased(server))
             });
             let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
             (may_run && may_start(at.compute, start)).then(|| planned.action.clone())

@@ -48,7 +48,7 @@ pub fn remote_step(manifests: Manifests<'_>, job: &Job) -> Option<RemoteStep> {
     if step == Step::SendToSite {
         let run = job.run().and_then(|run| compute.run(run)).map(|(_, run)| &run.settings.0);
         let Some(Destination::Site(_, keep)) = run else { return None };
-        let base = compute.last_sent_to(&site, job.vps()?).filter(|base| base.place == job.at);
+        let base = compute.last_sent_to(&site, job.server()?).filter(|base| base.place == job.at);
         return Some(RemoteStep::Send {
             transfer: transfer(compute, job, job.point(), base.map(|base| base.id))?,
             manifest: Box::new(manifests.of_copy(job)?),
@@ -70,7 +70,7 @@ const fn limit_of(job: &Job) -> Option<u32> {
 fn transfer(compute: &Compute, job: &Job, point: RecoveryPointId, base: Option<RecoveryPointId>) -> Option<TransferRequest> {
     Some(TransferRequest {
         job: job.id,
-        fence: fence(compute, job.vps()?)?,
+        fence: fence(compute, job.server()?)?,
         point,
         from_pool: job.at.pool.clone(),
         to_host: job.at.host,
@@ -96,16 +96,16 @@ fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryR
             limit_mbps: limit_of(job),
         })
     } else if step == Step::CheckTarget {
-        Some(RepositoryRequest::Find { vps: job.vps()?, pool, point: job.source_point()? })
+        Some(RepositoryRequest::Find { server: job.server()?, pool, point: job.source_point()? })
     } else if step == Step::ReplaceVolume {
         Some(RepositoryRequest::Replace {
-            fence: fence(compute, job.vps()?)?,
+            fence: fence(compute, job.server()?)?,
             pool,
             point: job.source_point()?,
         })
     } else {
         let is_restore_test = matches!(job.work, JobKind::RestoreTest { .. });
-        let fence = if is_restore_test { restore_test_copy_fence(job) } else { fence(compute, job.vps()?)? };
+        let fence = if is_restore_test { restore_test_copy_fence(job) } else { fence(compute, job.server()?)? };
         let point = job.source_point().filter(|_| step == Step::MakeVolume)?;
         Some(RepositoryRequest::Restore {
             fence,

@@ -4,7 +4,7 @@ use engine_protocol::{EngineRequest, HiddenResets};
 use log_format::event::JobKind;
 
 use super::servers::{ActionKey, PlannedAction};
-use crate::decide::{Compute, Vps};
+use crate::decide::{Compute, Server};
 
 /// How much longer than its grace period a stop may take.
 const KILL_SECONDS: u32 = 15;
@@ -14,7 +14,7 @@ const KILL_SECONDS: u32 = 15;
 pub fn before(
     compute: &Compute,
     (planned, order): (&PlannedAction, &EngineRequest),
-    ports: impl FnOnce(&Vps) -> Vec<u16>,
+    ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
     let job = if let ActionKey::Step(job, ..) = planned.name { compute.job(job) } else { None };
     let (fence, grace) = if let EngineRequest::Stop(fence, grace) = order {
@@ -25,30 +25,30 @@ pub fn before(
         return None;
     };
     // The phones of a server that a site runs should notice at once, since nothing wakes them there.
-    let vps = compute.vps(fence.vps).filter(|vps| compute.taken_over_by(vps.id).is_none())?;
-    let ports = ports(vps);
+    let server = compute.server(fence.server).filter(|server| compute.taken_over_by(server.id).is_none())?;
+    let ports = ports(server);
     if let Some(grace) = grace {
-        compute.is_telephone_system(vps).then(|| request(vps, ports, grace.saturating_add(KILL_SECONDS)))
+        compute.is_telephone_system(server).then(|| request(server, ports, grace.saturating_add(KILL_SECONDS)))
     } else {
-        let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
-        hides_boot(compute, vps, !ports.is_empty()).then(|| request(vps, Vec::new(), boot))
+        let boot = u32::try_from(server.boot_limit().as_secs()).unwrap_or(u32::MAX);
+        hides_boot(compute, server, !ports.is_empty()).then(|| request(server, Vec::new(), boot))
     }
 }
 
 /// Whether phones may hold connections to a server that boots. Those of a restored one were made
 /// to another server, and so its host knows neither them nor that it speaks SIP.
-pub fn hides_boot(compute: &Compute, vps: &Vps, has_connections: bool) -> bool {
-    has_connections || vps.is_restored() || compute.is_telephone_system(vps)
+pub fn hides_boot(compute: &Compute, server: &Server, has_connections: bool) -> bool {
+    has_connections || server.is_restored() || compute.is_telephone_system(server)
 }
 
 /// The request that ends this once the server answers.
-pub fn after_answer(vps: &Vps) -> EngineRequest {
-    request(vps, Vec::new(), 0)
+pub fn after_answer(server: &Server) -> EngineRequest {
+    request(server, Vec::new(), 0)
 }
 
-fn request(vps: &Vps, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
+fn request(server: &Server, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
     closing_ports.truncate(HiddenResets::MAX);
-    let macs = vps.profile.nics.iter().map(|card| card.mac).take(HiddenResets::MAX).collect();
+    let macs = server.profile.nics.iter().map(|card| card.mac).take(HiddenResets::MAX).collect();
     EngineRequest::HideResets(HiddenResets {
         macs,
         closing_ports,

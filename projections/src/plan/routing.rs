@@ -8,10 +8,10 @@ use engine_protocol::{
     Claim, EncryptedPeer, Encryption, ForwardedServer, Routing, RoutingReport, TunnelledNetwork,
 };
 use ipnet::IpNet;
-use log_format::event::{Encrypt, Feature, Forwards, HostFault, VpsNetwork};
+use log_format::event::{Encrypt, Feature, Forwards, HostFault, ServerNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, Holder, Report, Vps};
+use crate::decide::{Compute, Holder, Report, Server};
 
 /// The ranges that the internet does not route: private ones, those of carriers' NAT, of one link
 /// or machine, and those for documentation and benchmarks.
@@ -44,8 +44,8 @@ pub fn routing(
     peers.retain(|(peer, _)| compute.host(*peer).is_some() && !compute.is_removed(*peer));
     let tunnelled = Vec::from_iter(compute.networks().filter(|network| compute.has_tunnel(network)));
     let all = compute.servers_with_address().take_while(|_| !tunnelled.is_empty());
-    let hosts = BTreeMap::from_iter(all.map(|(address, vps)| (address, vps.place.host)));
-    let network = |network: &VpsNetwork| {
+    let hosts = BTreeMap::from_iter(all.map(|(address, server)| (address, server.place.host)));
+    let network = |network: &ServerNetwork| {
         let (routing, range) = (compute.routing_of(network), network.range);
         let servers = hosts
             .range(range.network()..=range.broadcast())
@@ -59,10 +59,10 @@ pub fn routing(
             servers,
         }
     };
-    let forwarded = |(vps, own): (&Vps, &Forwards)| {
+    let forwarded = |(server, own): (&Server, &Forwards)| {
         let holder =
-            compute.forwarding_host(own).filter(|holder| [*holder, vps.place.host].contains(&host))?;
-        let (_, address) = compute.inside_address(vps)?;
+            compute.forwarding_host(own).filter(|holder| [*holder, server.place.host].contains(&host))?;
+        let (_, address) = compute.inside_address(server)?;
         Some(ForwardedServer {
             address,
             outside: own.outside.clone(),
@@ -120,9 +120,9 @@ fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Op
 /// The addresses that should lead to a host, by the priority of their servers.
 pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     let claim = |(address, holder): (IpAddr, &Holder)| {
-        let (vps, network) = (compute.vps(holder.vps)?, compute.network_with(address)?);
+        let (server, network) = (compute.server(holder.server)?, compute.network_with(address)?);
         let behind = compute.servers_behind(address).filter(|other| other.place.host == host);
-        let own = if vps.profile.has_address(address) {
+        let own = if server.profile.has_address(address) {
             network
         } else {
             compute
@@ -134,15 +134,15 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
         let routing = compute.routing_of(network);
         Some(Claim {
             address,
-            servers: vps
+            servers: server
                 .profile
                 .has_address(address)
-                .then_some(vps)
+                .then_some(server)
                 .into_iter()
                 .chain(behind)
-                .map(|vps| vps.id)
+                .map(|server| server.id)
                 .collect(),
-            server_name: vps.profile.name.clone(),
+            server_name: server.profile.name.clone(),
             bridge: routing.is_routed.then(|| own.bridge.clone()),
             hook: routing.on_move.filter(|_| holder.hook != Some(Ok(()))),
             generation: holder.generation,
@@ -150,14 +150,14 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     };
     let mut claims =
         Vec::from_iter(compute.holders().filter(|(_, holder)| holder.host == host).filter_map(claim));
-    let priority = |id: &_| compute.vps(*id).map(|vps| vps.profile.priority());
+    let priority = |id: &_| compute.server(*id).map(|server| server.profile.priority());
     claims.sort_by_cached_key(|own| Reverse(own.servers.iter().filter_map(priority).max()));
     claims
 }
 
 /// What the log lacks of that which a host's engine service has seen.
 pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
-    let lacks_route = |network: &&VpsNetwork| {
+    let lacks_route = |network: &&ServerNetwork| {
         let routing = compute.routing_of(network);
         routing.on_move.map_or(routing.is_routed && !seen.has_bgp, |hook| seen.missing_hooks.contains(&hook))
     };

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use log_format::event::{
     Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
-    ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
+    ProblemCode, Sealed, Source, Step, ServerOption, ServerSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, RunId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, RunId, ServerId};
 
 use super::checks::{probed_snapshot, test_boot};
 use super::shared;
-use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
+use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Server};
 use engine_protocol::{
     ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, TargetRequirements,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
@@ -31,13 +31,13 @@ pub enum ActionKey {
     Step(JobId, Step, u8),
     /// Starting, stopping or reconfiguring a server. Its answer says how a stop went, so only a
     /// stop with less grace cancels it.
-    Power(VpsId),
+    Power(ServerId),
     /// Removing a volume or snapshot that is marked for removal.
     Clear(Leftover),
     /// Finding out whether a server has changed, for the routine copy of this run.
-    DetectChanges(VpsId, RunId),
+    DetectChanges(ServerId, RunId),
     /// The routine copy itself.
-    Routine(VpsId, RunId),
+    Routine(ServerId, RunId),
     /// Removing a snapshot that a routine copy has displaced.
     Spent(Leftover),
 }
@@ -62,13 +62,13 @@ pub enum Action {
     Both(EngineRequest, EngineRequest),
     /// Put the question of a server's check, if it has one, and send [`EngineRequest::Snapshot`].
     /// The step's result says whether this server has answered.
-    Probed(VpsId, Option<HealthProbe>, EngineRequest),
+    Probed(ServerId, Option<HealthProbe>, EngineRequest),
     /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
     /// Take the snapshot of a routine copy, and transfer it.
     Routine(TransferRequest),
     /// Wait until this server has no call.
-    AwaitIdle(VpsId),
+    AwaitIdle(ServerId),
     /// Run the command of this update.
     RunCommand(JobId),
     /// Wait until the server of this update serves as it did before.
@@ -142,7 +142,7 @@ impl PlannedAction {
                     Output::Done
                 }
             })),
-            ActionKey::Power(vps) => {
+            ActionKey::Power(server) => {
                 let condition = match answer {
                     Ok(EngineResponse::Started(running)) => Condition::Running(running.mac),
                     Ok(EngineResponse::Stopped(stop)) => Condition::Stopped(stop),
@@ -151,12 +151,12 @@ impl PlannedAction {
                     }
                     Ok(_) | Err(_) => return None,
                 };
-                Some(Report::Condition { vps: *vps, generation: self.generation, condition })
+                Some(Report::Condition { server: *server, generation: self.generation, condition })
             }
-            ActionKey::DetectChanges(vps, run) => {
+            ActionKey::DetectChanges(server, run) => {
                 let is_unchanged = answer == Ok(EngineResponse::Unchanged(true));
                 let result = if is_unchanged { RoutineResult::Unchanged } else { RoutineResult::Changed };
-                Some(Report::Routines(vec![(*vps, *run, result)]))
+                Some(Report::Routines(vec![(*server, *run, result)]))
             }
             ActionKey::Routine(..) => self.report_step(answer.map(|_| Output::Done)),
             ActionKey::Spent(leftover) => {
@@ -174,15 +174,15 @@ impl PlannedAction {
 
     /// The server that the action starts or takes a snapshot of. Its host first reports the
     /// snapshots that its pool lacks, since the pool may have gone back in time.
-    pub const fn uses_volume_of(&self) -> Option<VpsId> {
+    pub const fn uses_volume_of(&self) -> Option<ServerId> {
         if let Action::Routine(TransferRequest { fence, .. })
         | Action::Request(EngineRequest::Snapshot(fence, _), _)
         | Action::Probed(.., EngineRequest::Snapshot(fence, _))
         | Action::Both(_, EngineRequest::Snapshot(fence, _)) = &self.action
         {
-            Some(fence.vps)
-        } else if let (ActionKey::Power(vps), true) = (&self.name, self.is_start) {
-            Some(*vps)
+            Some(fence.server)
+        } else if let (ActionKey::Power(server), true) = (&self.name, self.is_start) {
+            Some(*server)
         } else {
             None
         }
@@ -190,13 +190,13 @@ impl PlannedAction {
 
     /// The report on the result of a step.
     pub fn report_step(&self, result: Result<Output, Problem>) -> Option<Report> {
-        if let ActionKey::Routine(vps, run) = self.name {
+        if let ActionKey::Routine(server, run) = self.name {
             let result = if let Ok(Output::Sent(sent)) = result {
                 RoutineResult::Copied(sent.rate.bytes)
             } else {
                 RoutineResult::Failed
             };
-            return Some(Report::Routines(vec![(vps, run, result)]));
+            return Some(Report::Routines(vec![(server, run, result)]));
         }
         let ActionKey::Step(job, step, failures) = self.name else { return None };
         Some(Report::Step { job, step, failures, result })
@@ -209,15 +209,15 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     let steps = compute.open_jobs().filter_map(|job| plan_job_step(compute, job, host));
     let own = compute.servers_by_priority(host).into_iter();
     let powers = own
-        .filter_map(|vps| plan_power_action(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
+        .filter_map(|server| plan_power_action(compute, server, running?.iter().find(|found| found.server == server.id)));
     let own =
         compute.leftovers().filter(|(own, _)| own.place.host == host && !compute.awaits_pool(&own.place));
     let routines = compute
         .routines()
-        .filter(|(vps, routine)| routine.from.host == host && !shared::is_volume_in_doubt(compute, *vps));
+        .filter(|(server, routine)| routine.from.host == host && !shared::is_volume_in_doubt(compute, *server));
     steps
         .chain(powers)
-        .chain(routines.map(|(vps, routine)| plan_routine(vps, routine)))
+        .chain(routines.map(|(server, routine)| plan_routine(server, routine)))
         .chain(own.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)))
         .collect()
 }
@@ -226,8 +226,8 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
 /// elsewhere, so it kills those that it runs. Their data stays.
 pub(super) fn actions_after_removal(compute: &Compute, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let stop = |found: &Running| {
-        let stop = EngineRequest::Stop(fence(compute, found.vps)?, 0);
-        Some(PlannedAction::new(ActionKey::Power(found.vps), Action::Request(stop, None)))
+        let stop = EngineRequest::Stop(fence(compute, found.server)?, 0);
+        Some(PlannedAction::new(ActionKey::Power(found.server), Action::Request(stop, None)))
     };
     running.into_iter().flatten().filter_map(stop).collect()
 }
@@ -237,31 +237,31 @@ pub(super) fn actions_after_removal(compute: &Compute, running: Option<&[Running
 /// it would run it with no time limit.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
     let EngineRequest::Start(given, _) = start else { return false };
-    compute.vps(given.vps).is_some_and(|vps| vps.is_on && vps.epoch == given.epoch)
+    compute.server(given.server).is_some_and(|server| server.is_on && server.epoch == given.epoch)
 }
 
 /// Whether a start that was planned from an older state is the one that this state asks of a host.
 pub(super) fn is_still_wanted(compute: &Compute, host: HostId, start: &PlannedAction) -> bool {
     let ActionKey::Power(id) = start.name else { return true };
-    let own = compute.vps(id).filter(|vps| vps.place.host == host);
-    own.and_then(|vps| plan_power_action(compute, vps, None)).is_some_and(|now| now.action == start.action)
+    let own = compute.server(id).filter(|server| server.place.host == host);
+    own.and_then(|server| plan_power_action(compute, server, None)).is_some_and(|now| now.action == start.action)
 }
 
 /// How long the target of a takeover waits from the moment at which it sees the job. The leader
 /// often knows sooner that the lease has ended: see [`super::lapses`].
-pub fn takeover_wait(compute: &Compute, vps: &Vps) -> Duration {
-    compute.wait_after_renewal(vps).max(compute.wait_after_stop(vps))
+pub fn takeover_wait(compute: &Compute, server: &Server) -> Duration {
+    compute.wait_after_renewal(server).max(compute.wait_after_stop(server))
 }
 
 /// The transfer that a host may send to another one now, under this id of a job.
 pub fn expected_transfer(
     compute: &Compute,
     from: HostId,
-    (job, vps): (JobId, VpsId),
+    (job, server): (JobId, ServerId),
 ) -> Option<TransferRequest> {
-    let routine = compute.routine_of(vps).filter(|routine| routine.has_changed && routine.from.host == from);
+    let routine = compute.routine_of(server).filter(|routine| routine.has_changed && routine.from.host == from);
     let routine =
-        routine.map(|routine| routine_transfer(vps, routine)).filter(|transfer| transfer.job == job);
+        routine.map(|routine| routine_transfer(server, routine)).filter(|transfer| transfer.job == job);
     routine.or_else(|| transfer_request(compute, compute.job(job).filter(|job| job.host() == from)?))
 }
 
@@ -272,10 +272,10 @@ pub fn priority_of(compute: &Compute, job: JobId) -> Priority {
     if compute.job(job).is_none_or(is_spare) { Priority::Background } else { Priority::Usual }
 }
 
-fn routine_transfer(vps: VpsId, routine: &Routine) -> TransferRequest {
+fn routine_transfer(server: ServerId, routine: &Routine) -> TransferRequest {
     TransferRequest {
         job: JobId::new(routine.point.get()),
-        fence: Fence { vps, epoch: routine.epoch },
+        fence: Fence { server, epoch: routine.epoch },
         point: routine.point,
         from_pool: routine.from.pool.clone(),
         to_host: routine.to.host,
@@ -286,13 +286,13 @@ fn routine_transfer(vps: VpsId, routine: &Routine) -> TransferRequest {
     }
 }
 
-fn plan_routine(vps: VpsId, routine: &Routine) -> PlannedAction {
-    let transfer = routine_transfer(vps, routine);
+fn plan_routine(server: ServerId, routine: &Routine) -> PlannedAction {
+    let transfer = routine_transfer(server, routine);
     if routine.has_changed {
-        return PlannedAction::new(ActionKey::Routine(vps, routine.run), Action::Routine(transfer));
+        return PlannedAction::new(ActionKey::Routine(server, routine.run), Action::Routine(transfer));
     }
     let question = EngineRequest::IsUnchanged(transfer.fence, routine.base, routine.at);
-    PlannedAction::new(ActionKey::DetectChanges(vps, routine.run), Action::Request(question, None))
+    PlannedAction::new(ActionKey::DetectChanges(server, routine.run), Action::Request(question, None))
 }
 
 /// The snapshot transfer that a job's current step needs.
@@ -300,11 +300,11 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
     if matches!(job.work, JobKind::Rollback { .. }) {
         return returning_transfer(compute, job);
     }
-    let (vps, to) =
-        (job.vps()?, job.work.target().filter(|_| compute.host_with_blocking_leftover(job).is_none())?);
+    let (server, to) =
+        (job.server()?, job.work.target().filter(|_| compute.host_with_blocking_leftover(job).is_none())?);
     let common = || {
-        let mut there = compute.points_of(vps).iter().filter(|point| point.place == *to);
-        there.rfind(|point| compute.point(vps, point.id, &job.at).is_some()).map(|point| point.id)
+        let mut there = compute.points_of(server).iter().filter(|point| point.place == *to);
+        there.rfind(|point| compute.point(server, point.id, &job.at).is_some()).map(|point| point.id)
     };
     let (point, expected_base) = if job.step()? == Step::LastSend && job.sends_last_changes() {
         (job.last_point(), common())
@@ -318,7 +318,7 @@ pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest>
     };
     Some(TransferRequest {
         job: job.id,
-        fence: fence(compute, vps)?,
+        fence: fence(compute, server)?,
         point,
         from_pool: job.at.pool.clone(),
         to_host: to.host,
@@ -336,7 +336,7 @@ fn returning_transfer(compute: &Compute, job: &Job) -> Option<TransferRequest> {
     };
     Some(TransferRequest {
         job: job.id,
-        fence: fence(compute, job.vps()?)?,
+        fence: fence(compute, job.server()?)?,
         point: *point,
         from_pool: from.pool.clone(),
         to_host: job.at.host,
@@ -358,11 +358,11 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
         && compute.may_lapse(job)
     {
         // The watch reports when its claims have fenced the server.
-        if !is_forced && compute.needs_claims(compute.vps(job.vps()?)?) {
+        if !is_forced && compute.needs_claims(compute.server(job.server()?)?) {
             return None;
         }
         let after =
-            if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.vps(job.vps()?)?) };
+            if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.server(job.server()?)?) };
         #[cfg(bug = "lease_not_awaited")]
         let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
@@ -377,7 +377,7 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
     }
     if job.host() != host && compute.may_outwait_target(job) {
         // The machine runs at the target under a lease there, which is not renewed from now on.
-        let mut there = compute.vps(job.vps()?)?.clone();
+        let mut there = compute.server(job.server()?)?.clone();
         (there.place, there.is_on) = (job.work.target()?.clone(), true);
         let lapsed = Report::Step { job: job.id, step, failures: job.failures, result: Ok(Output::Lapsed) };
         return Some(PlannedAction {
@@ -404,13 +404,13 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
 fn would_delay_boot(compute: &Compute, job: &Job) -> bool {
     let is_unasked =
         job.run().and_then(|run| compute.run(run)).is_some_and(|(_, run)| run.command == HOUSEKEEPING);
-    let boots = |vps: &Vps| {
-        vps.is_on
-            && vps.former_place.is_some()
-            && compute.is_telephone_system(vps)
-            && job.started_at.since(vps.condition.1).as_secs() < HEAD_START_SECONDS
+    let boots = |server: &Server| {
+        server.is_on
+            && server.former_place.is_some()
+            && compute.is_telephone_system(server)
+            && job.started_at.since(server.condition.1).as_secs() < HEAD_START_SECONDS
     };
-    is_unasked && job.done.is_empty() && job.vps().and_then(|id| compute.vps(id)).is_some_and(boots)
+    is_unasked && job.done.is_empty() && job.server().and_then(|id| compute.server(id)).is_some_and(boots)
 }
 
 /// The action of a rollback's step that reads a backup in a repository.
@@ -421,7 +421,7 @@ fn repository_step(job: &Job, step: Step) -> Option<Action> {
 
 /// The action of a step that only a shared pool has, or that differs there.
 fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let (own, vps) = (|| fence(compute, job.vps()?), || compute.vps(job.vps()?));
+    let (own, server) = (|| fence(compute, job.server()?), || compute.server(job.server()?));
     let order = match (step, &job.work) {
         (Step::MakePool, JobKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
             let make = SharedRequest::MakePool(job.at.pool.clone(), ceph.0.clone(), Password(String::new()));
@@ -429,28 +429,28 @@ fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         }
         // A source that answers needs no fence.
         (Step::Stop, JobKind::Takeover { .. }) if job.keeps_volume() => {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, server()?));
             return Some(Action::Both(stop, shared::detach(own()?, &job.at)));
         }
         // A deletion that loses its host after this step leaves only a wipe, which attaches nothing.
         (Step::Stop, JobKind::Delete)
             if compute.is_shared(&job.at)
-                && shared::is_unconfirmed(vps()?)
+                && shared::is_unconfirmed(server()?)
                 && compute.pool_broken_since(&job.at).is_none() =>
         {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, vps()?));
-            return Some(Action::Both(shared::attach_again(vps()?), stop));
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, server()?));
+            return Some(Action::Both(shared::attach_again(server()?), stop));
         }
         // A machine that is switched off during its live move gets no start that would attach it.
-        (Step::Start, _) if job.is_live() && job.keeps_volume() && !vps()?.is_on => {
-            shared::attach_again(vps()?)
+        (Step::Start, _) if job.is_live() && job.keeps_volume() && !server()?.is_on => {
+            shared::attach_again(server()?)
         }
         // This works in a full Ceph too, which takes no claim and no write.
         (Step::Wipe, _) if compute.is_shared(&job.at) && compute.empties_image(job) => {
             return Some(Action::Both(shared::discard(own()?, &job.at), EngineRequest::Wipe(own()?)));
         }
         (Step::Wipe, _) if compute.is_shared(&job.at) => {
-            return Some(Action::Both(shared::attach_again(vps()?), EngineRequest::Wipe(own()?)));
+            return Some(Action::Both(shared::attach_again(server()?), EngineRequest::Wipe(own()?)));
         }
         (Step::Fence, work) => {
             EngineRequest::Shared(SharedRequest::Fence(own()?, work.target()?.pool.clone()))
@@ -465,7 +465,7 @@ fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
 
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each step")]
 fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let (own, vps) = (|| fence(compute, job.vps()?), || compute.vps(job.vps()?));
+    let (own, server) = (|| fence(compute, job.server()?), || compute.server(job.server()?));
     let order = match (step, &job.work) {
         (Step::MakePool, JobKind::MakePool { kind, site }) => {
             EngineRequest::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
@@ -484,16 +484,16 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return transfer_request(compute, job).map(Action::Transfer);
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
-            EngineRequest::CheckRequirements(target_requirements(compute, job, vps()?))
+            EngineRequest::CheckRequirements(target_requirements(compute, job, server()?))
         }
-        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, job, vps()?)),
+        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, job, server()?)),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
-        (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_request(compute, vps()?))),
+        (Step::Start, _) if server()?.is_on => return Some(Action::StartLeased(start_request(compute, server()?))),
         (Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback, _)
-            if vps()?.is_on && matches!(vps()?.condition.0, Condition::Running(_)) =>
+            if server()?.is_on && matches!(server()?.condition.0, Condition::Running(_)) =>
         {
-            return job.vps().map(Action::AwaitIdle);
+            return job.server().map(Action::AwaitIdle);
         }
         (Step::RunCommand, _) => return Some(Action::RunCommand(job.id)),
         (Step::CheckService, _) => return Some(Action::CheckService(job.id)),
@@ -541,59 +541,59 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
 }
 
 fn last_snapshot_of_takeover(compute: &Compute, job: &Job) -> Option<Action> {
-    let vps = compute.vps(job.vps()?)?;
-    let fence = fence(compute, vps.id)?;
+    let server = compute.server(job.server()?)?;
+    let fence = fence(compute, server.id)?;
     let snapshot = EngineRequest::Snapshot(fence, job.last_point());
     // If the lease has ended before the stop did, the server may still be shutting down.
     if job.output_of(Step::Stop) == Some(&Output::Lapsed) {
-        return Some(Action::Both(EngineRequest::Stop(fence, grace_in(compute, job, vps)), snapshot));
+        return Some(Action::Both(EngineRequest::Stop(fence, grace_in(compute, job, server)), snapshot));
     }
     Some(Action::Request(snapshot, None))
 }
 
 /// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile
 /// may shorten them.
-fn grace_in(compute: &Compute, job: &Job, vps: &Vps) -> u32 {
+fn grace_in(compute: &Compute, job: &Job, server: &Server) -> u32 {
     let is_for_owner = matches!(job.work, JobKind::Restart | JobKind::Rollback { .. });
-    let usual = if is_for_owner { vps.profile.grace_seconds } else { compute.grace_for_provider(vps) };
-    if job.is_switched_off { usual.min(vps.stop_grace) } else { usual }
+    let usual = if is_for_owner { server.profile.grace_seconds } else { compute.grace_for_provider(server) };
+    if job.is_switched_off { usual.min(server.stop_grace) } else { usual }
 }
 
 /// What a live move brings to its target. The source sends a machine only for such a move.
 pub fn live_move(compute: &Compute, job: &Job) -> Option<LiveMove> {
-    let (vps, to) = (compute.vps(job.vps()?)?, job.work.target()?);
-    let fence = Fence { vps: vps.id, epoch: job.epoch };
-    Some(LiveMove { from: job.at.host, fence, definition: run_config(compute, &vps.profile, &to.pool) })
+    let (server, to) = (compute.server(job.server()?)?, job.work.target()?);
+    let fence = Fence { server: server.id, epoch: job.epoch };
+    Some(LiveMove { from: job.at.host, fence, definition: run_config(compute, &server.profile, &to.pool) })
 }
 
 /// What the host must have on which a job starts its server. A takeover goes on with too little
 /// memory, since the alternative may be no server at all.
-fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> TargetRequirements {
+fn target_requirements(compute: &Compute, job: &Job, server: &Server) -> TargetRequirements {
     TargetRequirements {
-        vps: vps.id,
-        definition: run_config(compute, &vps.profile, &job.work.target().unwrap_or(&job.at).pool),
+        server: server.id,
+        definition: run_config(compute, &server.profile, &job.work.target().unwrap_or(&job.at).pool),
         point: job.source_point().or(job.output_of(Step::SecondSend).map(|_| job.second_point())),
-        is_memory_checked: vps.is_on && matches!(job.work, JobKind::Move { .. }),
+        is_memory_checked: server.is_on && matches!(job.work, JobKind::Move { .. }),
     }
 }
 
-fn start_request(compute: &Compute, vps: &Vps) -> EngineRequest {
+fn start_request(compute: &Compute, server: &Server) -> EngineRequest {
     EngineRequest::Start(
-        Fence { vps: vps.id, epoch: vps.epoch },
-        run_config(compute, &vps.profile, &vps.place.pool),
+        Fence { server: server.id, epoch: server.epoch },
+        run_config(compute, &server.profile, &server.place.pool),
     )
 }
 
-pub(super) fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
-    Some(Fence { vps, epoch: compute.vps(vps)?.epoch })
+pub(super) fn fence(compute: &Compute, server: ServerId) -> Option<Fence> {
+    Some(Fence { server, epoch: compute.server(server)?.epoch })
 }
 
 pub(super) const fn restore_test_copy_fence(job: &Job) -> Fence {
-    Fence { vps: job.restore_test_copy_id(), epoch: Epoch::new(1) }
+    Fence { server: job.restore_test_copy_id(), epoch: Epoch::new(1) }
 }
 
 fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
-    let (fence, of) = (Fence { vps: job.vps()?, epoch: job.epoch }, job.reads()?);
+    let (fence, of) = (Fence { server: job.server()?, epoch: job.epoch }, job.reads()?);
     let from = |point: RecoveryPointId| Contents::Point { of, point };
     let (fence, contents, secret) = match &job.work {
         JobKind::Create { source, password, .. } => {
@@ -625,15 +625,15 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
     let is_about_disk =
-        |option: &&VpsOption| matches!(option, VpsOption::Disk(_) | VpsOption::Uefi(_) | VpsOption::Iso(_));
-    let machine = compute.vps(fence.vps).filter(|vps| vps.profile.engine == EngineKind::Qemu);
+        |option: &&ServerOption| matches!(option, ServerOption::Disk(_) | ServerOption::Uefi(_) | ServerOption::Iso(_));
+    let machine = compute.server(fence.server).filter(|server| server.profile.engine == EngineKind::Qemu);
     let options =
-        machine.iter().flat_map(|vps| &vps.profile.options).filter(is_about_disk).cloned().collect();
+        machine.iter().flat_map(|server| &server.profile.options).filter(is_about_disk).cloned().collect();
     let is_clone = matches!(job.work, JobKind::Clone { .. });
     let source = compute
-        .source_server(fence.vps)
+        .source_server(fence.server)
         .filter(|_| machine.is_some() && matches!(job.work, JobKind::Restore { .. }));
-    let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.vps)));
+    let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.server)));
     let setup = GuestSetup {
         is_clone,
         has_new_owner: compute.restores_for_new_owner(job),
@@ -646,7 +646,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
 }
 
 /// The settings with which the engine service runs a server.
-pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
+pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
     let config = |card: &Nic, NicAddress { network, address }: &NicAddress| {
         let network = compute.network(network)?;
         let address = compute.with_prefix(network, *address)?;
@@ -684,60 +684,60 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         test_call: None,
         outside: compute
             .forwards()
-            .find(|(vps, _)| vps.profile.name == profile.name)
+            .find(|(server, _)| server.profile.name == profile.name)
             .map(|(_, own)| own.outside.clone().into()),
     }
 }
 
-fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<PlannedAction> {
-    let mut jobs = compute.open_jobs().filter(|job| job.vps() == Some(vps.id));
+fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Running>) -> Option<PlannedAction> {
+    let mut jobs = compute.open_jobs().filter(|job| job.server() == Some(server.id));
     if jobs.any(Job::controls_start_and_stop) {
         return None;
     }
-    let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
-    let is_shared = compute.is_shared(&vps.place);
-    let tell = |condition| Action::Report(Report::Condition { vps: vps.id, generation: vps.generation, condition });
-    let action = match (vps.is_on, running, vps.profile.nics.first()) {
-        (true, Some(_), _) if vps.is_outdated => Action::Request(
-            EngineRequest::Reconfigure(fence, run_config(compute, &vps.profile, &vps.place.pool)),
+    let (fence, known) = (Fence { server: server.id, epoch: server.epoch }, &server.condition.0);
+    let is_shared = compute.is_shared(&server.place);
+    let tell = |condition| Action::Report(Report::Condition { server: server.id, generation: server.generation, condition });
+    let action = match (server.is_on, running, server.profile.nics.first()) {
+        (true, Some(_), _) if server.is_outdated => Action::Request(
+            EngineRequest::Reconfigure(fence, run_config(compute, &server.profile, &server.place.pool)),
             None,
         ),
         // The server already runs under its lease, so repairing it needs no majority.
-        (true, Some(running), _) if running.is_impaired => Action::Request(start_request(compute, vps), None),
-        (true, Some(_), Some(nic)) if vps.is_mac_live => {
+        (true, Some(running), _) if running.is_impaired => Action::Request(start_request(compute, server), None),
+        (true, Some(_), Some(nic)) if server.is_mac_live => {
             Action::Request(EngineRequest::SetMac(fence, nic.mac), None)
         }
-        (true, Some(running), _) if vps.is_reconciled && *known == Condition::Running(running.mac) => {
+        (true, Some(running), _) if server.is_reconciled && *known == Condition::Running(running.mac) => {
             return None;
         }
         // After a live move, or a takeover that was undone, the start claims the image for this host.
-        (true, Some(_), _) if is_shared && !vps.is_reconciled => {
-            Action::Request(start_request(compute, vps), None)
+        (true, Some(_), _) if is_shared && !server.is_reconciled => {
+            Action::Request(start_request(compute, server), None)
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
         // The renewal also releases a lease from an earlier stay, which would refuse the start.
-        (true, None, _) if compute.is_leased(vps) || is_arriving(vps) => {
-            Action::StartLeased(start_request(compute, vps))
+        (true, None, _) if compute.is_leased(server) || is_arriving(server) => {
+            Action::StartLeased(start_request(compute, server))
         }
-        (true, None, _) => Action::Request(start_request(compute, vps), None),
-        (false, None, _) if vps.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
-        (false, ..) if is_shared && (running.is_none() || shared::may_run_unattached(compute, vps)) => {
-            Action::Both(shared::attach_again(vps), EngineRequest::Stop(fence, vps.stop_grace))
+        (true, None, _) => Action::Request(start_request(compute, server), None),
+        (false, None, _) if server.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
+        (false, ..) if is_shared && (running.is_none() || shared::may_run_unattached(compute, server)) => {
+            Action::Both(shared::attach_again(server), EngineRequest::Stop(fence, server.stop_grace))
         }
-        (false, ..) => Action::Request(EngineRequest::Stop(fence, vps.stop_grace), None),
+        (false, ..) => Action::Request(EngineRequest::Stop(fence, server.stop_grace), None),
     };
-    let is_restart = vps.is_on && running.is_none() && matches!(known, Condition::Running(_));
+    let is_restart = server.is_on && running.is_none() && matches!(known, Condition::Running(_));
     Some(PlannedAction {
-        generation: vps.generation,
+        generation: server.generation,
         is_restart,
-        is_start: vps.is_on && running.is_none(),
-        ..PlannedAction::new(ActionKey::Power(vps.id), action)
+        is_start: server.is_on && running.is_none(),
+        ..PlannedAction::new(ActionKey::Power(server.id), action)
     })
 }
 
 /// Whether a server may be about to start on this host for the first time since a takeover.
-const fn is_arriving(vps: &Vps) -> bool {
-    vps.former_place.is_some() && !vps.is_reconciled
+const fn is_arriving(server: &Server) -> bool {
+    server.former_place.is_some() && !server.is_reconciled
 }
 
 fn plan_leftover_removal(
@@ -745,9 +745,9 @@ fn plan_leftover_removal(
     leftover: &Leftover,
     running: Option<&[Running]>,
 ) -> Option<PlannedAction> {
-    let Leftover { place, vps, remains } = leftover.clone();
-    let runs = || running.map(|all| all.iter().any(|own| own.vps == vps));
-    let has_second = || shared::has_second_volume(compute, vps, place.host);
+    let Leftover { place, server, remains } = leftover.clone();
+    let runs = || running.map(|all| all.iter().any(|own| own.server == server));
+    let has_second = || shared::has_second_volume(compute, server, place.host);
     let action = match remains {
         LeftoverKind::Attachment(_) if has_second() => return None,
         LeftoverKind::Diverged(..) if has_second() && !runs()? => return None,
@@ -755,16 +755,16 @@ fn plan_leftover_removal(
         LeftoverKind::Diverged(epoch, point)
             if compute.is_shared(&place)
                 && !runs()?
-                && let Some(attach) = shared::attach_abandoned(compute, Fence { vps, epoch }, &place) =>
+                && let Some(attach) = shared::attach_abandoned(compute, Fence { server, epoch }, &place) =>
         {
-            Action::Both(attach, EngineRequest::Snapshot(Fence { vps, epoch }, point))
+            Action::Both(attach, EngineRequest::Snapshot(Fence { server, epoch }, point))
         }
-        LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),
+        LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { server, epoch }), None),
         LeftoverKind::Attachment(epoch) => {
-            Action::Request(shared::detach(Fence { vps, epoch }, &place), None)
+            Action::Request(shared::detach(Fence { server, epoch }, &place), None)
         }
         LeftoverKind::SecondVolume(epoch) => {
-            Action::Request(EngineRequest::DropVolume(Fence { vps, epoch }, place.pool), None)
+            Action::Request(EngineRequest::DropVolume(Fence { server, epoch }, place.pool), None)
         }
         LeftoverKind::Image(epoch, _) => Action::Request(shared::inherit(compute, leftover, epoch)?, None),
         LeftoverKind::Snapshot(_) if shared::may_be_detached(compute, leftover) => return None,
@@ -772,8 +772,8 @@ fn plan_leftover_removal(
             // The server may already run on its new host, so this old instance is killed at once,
             // unless the kernel can keep it off the network while it stops.
             let unplugs = compute.leases_of(place.host).policy.unplugs;
-            let grace = compute.vps(vps).filter(|_| unplugs).map_or(0, |vps| vps.profile.grace_seconds);
-            let fence = Fence { vps, epoch };
+            let grace = compute.server(server).filter(|_| unplugs).map_or(0, |server| server.profile.grace_seconds);
+            let fence = Fence { server, epoch };
             Action::Both(EngineRequest::Stop(fence, grace), EngineRequest::Snapshot(fence, point))
         }
         LeftoverKind::Snapshot(point) => {
@@ -793,14 +793,14 @@ fn plan_leftover_removal(
                 );
                 let is_rolled_back_to =
                     matches!(job.work, JobKind::Rollback { point: own, .. } if own == point);
-                job.reads() == Some(vps) && (is_reading || is_rolled_back_to)
+                job.reads() == Some(server) && (is_reading || is_rolled_back_to)
             };
             if compute.open_jobs().any(uses)
-                || compute.routine_of(vps).is_some_and(|routine| routine.has_changed)
+                || compute.routine_of(server).is_some_and(|routine| routine.has_changed)
             {
                 return None;
             }
-            Action::Request(EngineRequest::DropSnapshot { vps, pool: place.pool, point }, None)
+            Action::Request(EngineRequest::DropSnapshot { server, pool: place.pool, point }, None)
         }
     };
     let name = if compute.is_spent(leftover) { ActionKey::Spent } else { ActionKey::Clear };

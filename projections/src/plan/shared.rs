@@ -1,14 +1,14 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
 use engine_protocol::{Attachment, EngineRequest, Fence, OrphanedImage, SharedRequest};
-use log_format::event::{Condition, JobKind, Leftover, LeftoverKind, PoolRef, Step, VpsOption, VpsSpec};
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::event::{Condition, JobKind, Leftover, LeftoverKind, PoolRef, Step, ServerOption, ServerSpec};
+use log_format::ids::{Epoch, HostId, ServerId};
 
-use crate::decide::{Compute, Job, Vps};
+use crate::decide::{Compute, Job, Server};
 
-fn attachment(fence: Fence, place: &PoolRef, profile: &VpsSpec) -> Attachment {
+fn attachment(fence: Fence, place: &PoolRef, profile: &ServerSpec) -> Attachment {
     let (pool, disk_bytes) =
-        (place.pool.clone(), VpsOption::disk_bytes(&profile.options).copied().unwrap_or(0));
+        (place.pool.clone(), ServerOption::disk_bytes(&profile.options).copied().unwrap_or(0));
     Attachment { fence, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
 }
 
@@ -26,14 +26,14 @@ pub(super) fn attach_for(compute: &Compute, job: &Job, fence: Fence) -> Option<E
 }
 
 /// Gives a server's host the image back, which a move that was undone may have taken.
-pub(super) fn attach_again(vps: &Vps) -> EngineRequest {
-    let fence = Fence { vps: vps.id, epoch: vps.epoch };
-    EngineRequest::Shared(SharedRequest::Attach(attachment(fence, &vps.place, &vps.profile)))
+pub(super) fn attach_again(server: &Server) -> EngineRequest {
+    let fence = Fence { server: server.id, epoch: server.epoch };
+    EngineRequest::Shared(SharedRequest::Attach(attachment(fence, &server.place, &server.profile)))
 }
 
 /// The same for a volume that was left behind; `None`: its settings went with its partition.
 pub(super) fn attach_abandoned(compute: &Compute, fence: Fence, place: &PoolRef) -> Option<EngineRequest> {
-    let (_, profile) = compute.abandoned_on(place.host).find(|(vps, _)| *vps == fence.vps)?;
+    let (_, profile) = compute.abandoned_on(place.host).find(|(server, _)| *server == fence.server)?;
     Some(EngineRequest::Shared(SharedRequest::Attach(attachment(fence, place, profile))))
 }
 
@@ -48,15 +48,15 @@ pub(super) fn discard(fence: Fence, place: &PoolRef) -> EngineRequest {
 
 /// `None`: the host has yet to give up its own earlier connection to that image.
 pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
-    let Leftover { place, vps, remains } = image;
+    let Leftover { place, server, remains } = image;
     let is_attached = compute.leftovers().any(|(own, _)| {
-        own.vps == *vps && own.place == *place && matches!(own.remains, LeftoverKind::Attachment(_))
+        own.server == *server && own.place == *place && matches!(own.remains, LeftoverKind::Attachment(_))
     });
-    let abandoned = compute.abandoned_on(place.host).find(|(own, _)| own == vps).map(|(_, profile)| profile);
-    let kept = compute.points_of(*vps).iter().find(|point| point.place == *place).map(|point| &point.profile);
+    let abandoned = compute.abandoned_on(place.host).find(|(own, _)| own == server).map(|(_, profile)| profile);
+    let kept = compute.points_of(*server).iter().find(|point| point.place == *place).map(|point| &point.profile);
     (!is_attached).then(|| {
         EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
-            fence: Fence { vps: *vps, epoch },
+            fence: Fence { server: *server, epoch },
             pool: place.pool.clone(),
             engine: abandoned.or(kept).map(|profile| profile.engine),
             keep_as: remains.kept_as(),
@@ -66,46 +66,46 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
 
 /// Whether a host may lack the image with this leftover for a moment, and so would not find it.
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
-    let is_moving = || compute.open_jobs().any(|job| job.vps() == Some(leftover.vps) && job.keeps_volume());
+    let is_moving = || compute.open_jobs().any(|job| job.server() == Some(leftover.server) && job.keeps_volume());
     let is_abandoned = || {
-        compute.image_to_inherit(leftover.vps, &leftover.place).is_some()
-            || compute.abandoned_on(leftover.place.host).any(|(vps, _)| vps == leftover.vps)
+        compute.image_to_inherit(leftover.server, &leftover.place).is_some()
+            || compute.abandoned_on(leftover.place.host).any(|(server, _)| server == leftover.server)
     };
-    let own = compute.vps(leftover.vps).filter(|vps| vps.place == leftover.place);
+    let own = compute.server(leftover.server).filter(|server| server.place == leftover.place);
     compute.is_shared(&leftover.place)
-        && own.map_or_else(is_abandoned, |vps| is_unconfirmed(vps) || is_moving())
+        && own.map_or_else(is_abandoned, |server| is_unconfirmed(server) || is_moving())
 }
 
 /// Whether a server's host has yet to start or stop it as the log asks, and so to attach its image.
-pub(super) const fn is_unconfirmed(vps: &Vps) -> bool {
-    !vps.is_reconciled || matches!(vps.condition.0, Condition::Failed(_))
+pub(super) const fn is_unconfirmed(server: &Server) -> bool {
+    !server.is_reconciled || matches!(server.condition.0, Condition::Failed(_))
 }
 
 /// Whether a machine has arrived live, and its move has ended before the start that attaches its
 /// image.
-pub(super) fn may_run_unattached(compute: &Compute, vps: &Vps) -> bool {
+pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
     let has_only_arrived = |job: &Job| job.arrival().is_some() && job.output_of(Step::Start).is_none();
-    compute.last_move_of(vps.id).is_some_and(has_only_arrived)
+    compute.last_move_of(server.id).is_some_and(has_only_arrived)
 }
 
 /// Whether a host has yet to remove the volume that a move between its pools has left.
-pub(super) fn has_second_volume(compute: &Compute, vps: VpsId, host: HostId) -> bool {
+pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostId) -> bool {
     compute.leftovers().any(|(own, _)| {
-        matches!(own.remains, LeftoverKind::SecondVolume(_)) && (own.vps, own.place.host) == (vps, host)
+        matches!(own.remains, LeftoverKind::SecondVolume(_)) && (own.server, own.place.host) == (server, host)
     })
 }
 
 /// Whether a snapshot might be taken of that volume. Only a start tells the engine which counts.
-pub(super) fn is_volume_in_doubt(compute: &Compute, id: VpsId) -> bool {
-    compute.vps(id).is_some_and(|vps| {
-        (!vps.is_on || is_unconfirmed(vps)) && has_second_volume(compute, id, vps.place.host)
+pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
+    compute.server(id).is_some_and(|server| {
+        (!server.is_on || is_unconfirmed(server)) && has_second_volume(compute, id, server.place.host)
     })
 }
 
 /// Whether a step waits until its host has one volume of the server. A detach forgets the other.
 pub(super) fn awaits_single_volume(compute: &Compute, job: &Job, step: Step) -> bool {
-    job.reads().is_some_and(|vps| match job.keeps_volume() {
-        true => has_second_volume(compute, vps, job.host()),
-        false => matches!(step, Step::Snapshot | Step::LastSnapshot) && is_volume_in_doubt(compute, vps),
+    job.reads().is_some_and(|server| match job.keeps_volume() {
+        true => has_second_volume(compute, server, job.host()),
+        false => matches!(step, Step::Snapshot | Step::LastSnapshot) && is_volume_in_doubt(compute, server),
     })
 }

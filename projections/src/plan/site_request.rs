@@ -4,7 +4,7 @@
 use engine_protocol::Manifest;
 use ipnet::IpNet;
 use log_format::event::StoreKind;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::ReportedServer;
@@ -17,9 +17,9 @@ pub enum SiteRequest {
     /// Tells of failbacks. The answer lists the servers that the site runs.
     Status {
         /// The servers that the source is fetching.
-        open: Vec<VpsId>,
+        open: Vec<ServerId>,
         /// Those that it runs again, each with the last snapshot that it has fetched.
-        done: Vec<(VpsId, RecoveryPointId)>,
+        done: Vec<(ServerId, RecoveryPointId)>,
     },
     /// Asks for the source's recovery points and its quota.
     Points,
@@ -42,7 +42,8 @@ pub enum SiteRequest {
     /// Asks for a snapshot of a server that the site runs, whose transfer follows the answer.
     Return {
         /// The server.
-        vps: VpsId,
+        #[serde(rename = "vps")]
+        server: ServerId,
         /// The id that the snapshot gets.
         point: RecoveryPointId,
         /// Whether the server is stopped first.

@@ -12,12 +12,12 @@ use engine_protocol::fencing::{
 use ipnet::IpNet;
 use log_format::event::{
     Condition, FenceStageSet, GuestPath, HostFault, JobKind, LeftoverKind, Mac, Output, HealthCheckSetting, Step,
-    VpsNetwork,
+    ServerNetwork,
 };
 use log_format::ids::{Epoch, HostId, JobId};
 
 use super::servers::takeover_wait;
-use crate::decide::{Compute, FencingReport, Job, ProbeVerdict, Report, Vps};
+use crate::decide::{Compute, FencingReport, Job, ProbeVerdict, Report, Server};
 
 /// After so long without a ping, a standby asks for the servers of a host. That harms nobody.
 pub const SUSPECT_AFTER: Duration = Duration::from_millis(1_200);
@@ -53,7 +53,7 @@ impl Watch {
         let mut watched = BTreeMap::new();
         let suspects = compute.engine_hosts().filter(|host| *host != self.host).filter(is_suspect);
         let asked = suspects.flat_map(|host| compute.servers_at(host));
-        let asked = asked.filter(|vps| vps.is_on && self.stands_by(compute, vps)).map(|vps| (vps, WatchMode::Ask));
+        let asked = asked.filter(|server| server.is_on && self.stands_by(compute, server)).map(|server| (server, WatchMode::Ask));
         let claimed = takeovers.iter().filter_map(|job| {
             let has_waited = self.waiting.get(&job.id).is_some_and(|since| *since + ORDERLY_STOP <= now);
             let mode = match job.step() {
@@ -61,11 +61,11 @@ impl Watch {
                 Some(Step::Stop) if !has_waited && !is_suspect(&job.at.host) => WatchMode::Ask,
                 _ => WatchMode::Claim,
             };
-            Some((compute.vps(job.vps()?)?, mode))
+            Some((compute.server(job.server()?)?, mode))
         });
-        for (vps, mode) in asked.chain(claimed).filter(|(vps, _)| compute.fence_of(vps.id).is_some()) {
-            let order = order_for(compute, vps, (vps.place.host, compute.settled_epoch(vps)), mode);
-            watched.extend(order.map(|order| (vps.id, order)));
+        for (server, mode) in asked.chain(claimed).filter(|(server, _)| compute.fence_of(server.id).is_some()) {
+            let order = order_for(compute, server, (server.place.host, compute.settled_epoch(server)), mode);
+            watched.extend(order.map(|order| (server.id, order)));
         }
         let watched = watched.into_values().chain(self.replaced(compute)).take(MAX_WATCHED_SERVERS).collect();
         let networks = self.networks(compute);
@@ -76,22 +76,22 @@ impl Watch {
 
     /// Only servers that are known to speak SIP are asked.
     fn sip_targets(&self, compute: &Compute) -> Vec<SipTarget> {
-        let target = |vps: &Vps| {
-            let fence = compute.fence_of(vps.id)?;
-            let port = match compute.required_check(vps)? {
+        let target = |server: &Server| {
+            let fence = compute.fence_of(server.id)?;
+            let port = match compute.required_check(server)? {
                 HealthCheckSetting::Sip(port) => port,
                 HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_) => {
-                    compute.sip_port(vps.id)?
+                    compute.sip_port(server.id)?
                 }
             };
-            self.stands_by(compute, vps).then(|| SipTarget {
-                vps: vps.id,
-                holder: vps.place.host,
+            self.stands_by(compute, server).then(|| SipTarget {
+                server: server.id,
+                holder: server.place.host,
                 network: fence.network.clone(),
                 address: SocketAddr::new(fence.address, port),
             })
         };
-        let of_others = compute.servers().filter(|vps| vps.is_on && vps.place.host != self.host);
+        let of_others = compute.servers().filter(|server| server.is_on && server.place.host != self.host);
         of_others.filter_map(target).take(MAX_WATCHED_SERVERS).collect()
     }
 
@@ -111,8 +111,8 @@ impl Watch {
         }
     }
 
-    fn stands_by(&self, compute: &Compute, vps: &Vps) -> bool {
-        compute.fence_of(vps.id).is_some() && compute.standbys(vps).any(|host| host == self.host)
+    fn stands_by(&self, compute: &Compute, server: &Server) -> bool {
+        compute.fence_of(server.id).is_some() && compute.standbys(server).any(|host| host == self.host)
     }
 
     /// The claims go on until the former host has stopped its instance, so that an overlap ends as
@@ -130,30 +130,30 @@ impl Watch {
             let is_takeover = compute
                 .job(job?)
                 .is_none_or(|job| matches!(job.work, JobKind::Takeover { .. }) && job.at == left.place);
-            let vps = compute.vps(left.vps).filter(|vps| is_takeover && vps.place.host != left.place.host)?;
-            let is_concerned = vps.place.host == self.host || self.stands_by(compute, vps);
+            let server = compute.server(left.server).filter(|server| is_takeover && server.place.host != left.place.host)?;
+            let is_concerned = server.place.host == self.host || self.stands_by(compute, server);
             (is_concerned && left.place.host != self.host).then_some(())?;
-            order_for(compute, vps, (left.place.host, epoch), WatchMode::Replace)
+            order_for(compute, server, (left.place.host, epoch), WatchMode::Replace)
         })
     }
 
     /// The networks with servers come first.
     fn networks(&self, compute: &Compute) -> Vec<ProbedNetwork> {
         let fenced = BTreeSet::from_iter(compute.fenced_networks());
-        let is_wanted = |own: &&VpsNetwork| compute.is_probed(own) || fenced.contains(own.name.as_str());
+        let is_wanted = |own: &&ServerNetwork| compute.is_probed(own) || fenced.contains(own.name.as_str());
         let mut all = Vec::from_iter(compute.networks().filter(is_wanted));
         all.sort_by_cached_key(|own| {
             (!fenced.contains(own.name.as_str()), compute.servers_on(own).next().is_none())
         });
-        let is_expected = |host: &HostId, network: &VpsNetwork| {
+        let is_expected = |host: &HostId, network: &ServerNetwork| {
             *host != self.host
                 && !compute.is_away(*host)
                 && compute.capabilities_of(*host).is_ok()
                 && compute.path_of(*host, &network.name).is_some_and(|path| path.gateway.is_some())
         };
-        let probed = |network: &VpsNetwork| {
+        let probed = |network: &ServerNetwork| {
             let used =
-                compute.servers_on(network).flat_map(|vps| vps.profile.addresses()).map(|own| own.address);
+                compute.servers_on(network).flat_map(|server| server.profile.addresses()).map(|own| own.address);
             let free = network.range.hosts().filter(|own| *own != network.gateway).take(1);
             let guest = used.chain(free).find(|own| network.range.contains(own))?;
             Some(ProbedNetwork {
@@ -165,7 +165,7 @@ impl Watch {
                 peers: compute.engine_hosts().filter(|host| is_expected(host, network)).collect(),
                 is_unshared: !fenced.contains(network.name.as_str())
                     && !compute.is_shared_by_others(self.host, network),
-                is_unused: !compute.servers_on(network).any(|vps| vps.is_on && vps.place.host == self.host),
+                is_unused: !compute.servers_on(network).any(|server| server.is_on && server.place.host == self.host),
             })
         };
         all.into_iter().filter_map(probed).take(MAX_PROBED_NETWORKS).collect()
@@ -182,32 +182,32 @@ impl Watch {
         self.note_verdicts(found);
         let paths = found.paths.iter().filter_map(|(name, path)| self.path_report(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
-        let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|own| (own.vps, own)));
-        let watch_status = |vps: &Vps| {
-            let is_asked = |own: &WatchedServer| (own.vps, own.holder) == (vps.id, vps.place.host);
-            let current = |own: &&WatchStatus| own.epoch == compute.settled_epoch(vps);
-            seen.get(&vps.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
+        let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|own| (own.server, own)));
+        let watch_status = |server: &Server| {
+            let is_asked = |own: &WatchedServer| (own.server, own.holder) == (server.id, server.place.host);
+            let current = |own: &&WatchStatus| own.epoch == compute.settled_epoch(server);
+            seen.get(&server.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
-        let news = |vps: &Vps| {
+        let news = |server: &Server| {
             let (known, is_down) =
-                (logged.get(&vps.id).copied(), compute.down_since(vps.place.host).is_some());
-            let answer = match watch_status(vps) {
+                (logged.get(&server.id).copied(), compute.down_since(server.place.host).is_some());
+            let answer = match watch_status(server) {
                 // An answer during a short pause of the pings is not worth an entry.
                 Some(own) => own.answers.filter(|answers| !answers || is_down || known.is_some()),
                 // The findings are from before the last change of its epoch.
-                None if seen.contains_key(&vps.id) => known,
+                None if seen.contains_key(&server.id) => known,
                 None => None,
             };
-            (answer != known).then_some((vps.id, vps.place.host, answer))
+            (answer != known).then_some((server.id, server.place.host, answer))
         };
         let ids = BTreeSet::from_iter(seen.keys().chain(logged.keys()));
-        let answers = ids.into_iter().filter_map(|id| compute.vps(*id)).filter_map(news);
+        let answers = ids.into_iter().filter_map(|id| compute.server(*id)).filter_map(news);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
             let job = compute.job(*id).filter(|job| compute.may_lapse(job))?;
-            let vps = compute.vps(job.vps()?).filter(|vps| compute.needs_claims(vps))?;
-            let is_over = watch_status(vps)?.is_fenced && *since + takeover_wait(compute, vps) <= now;
+            let server = compute.server(job.server()?).filter(|server| compute.needs_claims(server))?;
+            let is_over = watch_status(server)?.is_fenced && *since + takeover_wait(compute, server) <= now;
             is_over.then_some(Report::Step {
                 job: *id,
                 step: Step::Stop,
@@ -237,13 +237,13 @@ impl Watch {
     }
 }
 
-fn order_for(compute: &Compute, vps: &Vps, (holder, epoch): (HostId, Epoch), mode: WatchMode) -> Option<WatchedServer> {
-    let first = || vps.profile.addresses().next().map(|own| (&own.network, own.address));
+fn order_for(compute: &Compute, server: &Server, (holder, epoch): (HostId, Epoch), mode: WatchMode) -> Option<WatchedServer> {
+    let first = || server.profile.addresses().next().map(|own| (&own.network, own.address));
     let (network, address) =
-        compute.fence_of(vps.id).map(|own| (&own.network, own.address)).or_else(first)?;
-    let is_probed = compute.fence_of(vps.id).is_some() || compute.is_probed(compute.network(network)?);
+        compute.fence_of(server.id).map(|own| (&own.network, own.address)).or_else(first)?;
+    let is_probed = compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
     // A server keeps the card that it runs with until its host hears of a change, or of its removal.
-    let running = if let Condition::Running(mac) = vps.condition.0 { mac } else { None };
-    let mac = running.or(vps.profile.nics.first().map(|card| card.mac)).unwrap_or(Mac([0; 6]));
-    is_probed.then(|| WatchedServer { vps: vps.id, holder, epoch, network: network.clone(), address, mac, mode })
+    let running = if let Condition::Running(mac) = server.condition.0 { mac } else { None };
+    let mac = running.or(server.profile.nics.first().map(|card| card.mac)).unwrap_or(Mac([0; 6]));
+    is_probed.then(|| WatchedServer { server: server.id, holder, epoch, network: network.clone(), address, mac, mode })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::codec;
 use log_format::envelope::Envelope;
 use log_format::event::{AccountEvent, ComputeEvent, Event, HostEvent, JobKind, JobStarted, Kind, MailEvent};
-use log_format::ids::{BatchId, HostId, JobId, LogIndex, VpsId};
+use log_format::ids::{BatchId, HostId, JobId, LogIndex, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::AlertKind;
@@ -24,7 +24,7 @@ enum Source {
     Drain(HostId),
     Batch(BatchId),
     Removal(String),
-    Alert(VpsId),
+    Alert(ServerId),
     Task(JobId),
 }
 
@@ -137,17 +137,17 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other tasks follow a schedule")]
 fn source_of_task(started: &JobStarted, compute: &Compute) -> Option<Source> {
-    let vps = compute
-        .vps(started.subject.as_ref()?.id)
+    let server = compute
+        .server(started.subject.as_ref()?.id)
         .filter(|_| started.by == log_format::event::Actor::System)?;
-    let host = vps.place.host;
+    let host = server.place.host;
     Some(match &started.work {
         JobKind::Takeover { .. } => Source::Fault(host),
-        JobKind::Move { .. } if compute.outage_of(vps).is_some() => Source::Fault(host),
+        JobKind::Move { .. } if compute.outage_of(server).is_some() => Source::Fault(host),
         JobKind::Move { .. } if compute.is_draining(host) => Source::Drain(host),
         JobKind::Move { to } => Source::Drain(to.host),
-        JobKind::Restart => Source::Alert(vps.id),
-        JobKind::Delete => Source::Removal(vps.profile.partition.clone()),
+        JobKind::Restart => Source::Alert(server.id),
+        JobKind::Delete => Source::Removal(server.profile.partition.clone()),
         _ => return None,
     })
 }

@@ -4,8 +4,8 @@ use engine_protocol::format_bytes;
 use log_format::event::{
     LeaseAbsence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
     HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
-    Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, VpsChanged,
-    VpsEntered, ServerLocation,
+    Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, ServerChanged,
+    ServerEntered, ServerLocation,
 };
 use log_format::ids::{HostId, JobId};
 use log_format::time::format_seconds;
@@ -135,24 +135,24 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             };
             format!("The {} {does} {}.", host(asked.host), counted(asked.servers.len() as u64, "server"))
         }
-        ComputeEvent::VpsRanAlone(ran) => {
+        ComputeEvent::ServerRanAlone(ran) => {
             format!(
                 "The {} has run {} alone, from a recovery point.",
                 host(ran.host),
                 named(&ran.subject.name)
             )
         }
-        ComputeEvent::VpsKept(kept) => {
+        ComputeEvent::ServerKept(kept) => {
             format!(
                 "The deletion of {} can be undone until {}.",
                 named(&kept.subject.name),
                 moment(kept.until)
             )
         }
-        ComputeEvent::VpsUndeleted(back) => {
+        ComputeEvent::ServerUndeleted(back) => {
             format!("The deleted server {} comes back.", named(&back.subject.name))
         }
-        ComputeEvent::VpsPurged(purged) => {
+        ComputeEvent::ServerPurged(purged) => {
             format!(
                 "The data of the deleted server {} is erased, {}.",
                 named(&purged.subject.name),
@@ -288,7 +288,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The usage of {servers} of {} on {day} was recorded.", host(recorded.host))
         }
         ComputeEvent::LimitsImposed(imposed) => {
-            let which = if imposed.vps.is_some() { "a server" } else { "all servers" };
+            let which = if imposed.server.is_some() { "a server" } else { "all servers" };
             format!("The provider set limits for {which} of {}.", named(&imposed.partition))
         }
         ComputeEvent::JobCharged(charged) => {
@@ -492,7 +492,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::StateRestored(restored) => {
             format!("The cluster has the users, settings, lists and jobs of cluster {}.", restored.previous)
         }
-        ComputeEvent::VpsAdopted(adopted) => {
+        ComputeEvent::ServerAdopted(adopted) => {
             format!("{} was adopted with its data.", server_phrase(&adopted.subject))
         }
         ComputeEvent::SiteDefined(defined) => describe_site(&defined.site),
@@ -517,14 +517,14 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let server = set
                 .settings
                 .as_ref()
-                .map_or_else(|| format!("The server {:.8}", set.vps.to_string()), |own| named(&own.name));
+                .map_or_else(|| format!("The server {:.8}", set.server.to_string()), |own| named(&own.name));
             format!("{server} is {} at {}.", set.state.name(), named(&set.site))
         }
         ComputeEvent::PowerAtSiteSet(set) => {
             let verb = if set.is_on { "started" } else { "stopped" };
             format!("{} was {verb} at {}.", named(&set.subject.name), named(&set.site))
         }
-        ComputeEvent::VpsImported(imported) => {
+        ComputeEvent::ServerImported(imported) => {
             format!(
                 "{} is made from an archive of the server {:.8}.",
                 named(&imported.subject.name),
@@ -574,7 +574,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::GuestSetupSealed(sealed) => {
             format!("{} gives its server SSH keys, variables or SIP accounts.", task_phrase(sealed.job))
         }
-        ComputeEvent::VpsEntered(entered) => describe_access(entered),
+        ComputeEvent::ServerEntered(entered) => describe_access(entered),
         ComputeEvent::FaultObserved(observed) => describe_fault(&host(observed.host), observed),
         ComputeEvent::BridgeObserved(observed) => {
             let has = match observed.state {
@@ -589,22 +589,22 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let hosts = if found.is_own { "make" } else { "wait for" };
             format!("Hosts {hosts} the bridge of the network {}.", named(&found.network))
         }
-        ComputeEvent::VpsAdded(added) => {
+        ComputeEvent::ServerAdded(added) => {
             format!(
                 "The virtual server {} was added on {}.",
                 named(&added.profile.name),
                 host(added.place.host)
             )
         }
-        ComputeEvent::VpsChanged(changed) => describe_change(changed),
-        ComputeEvent::VpsPowerSet(set) if set.is_on => format!("{} is to run.", server_phrase(&set.subject)),
-        ComputeEvent::VpsPowerSet(set) => {
+        ComputeEvent::ServerChanged(changed) => describe_change(changed),
+        ComputeEvent::ServerPowerSet(set) if set.is_on => format!("{} is to run.", server_phrase(&set.subject)),
+        ComputeEvent::ServerPowerSet(set) => {
             format!("{} is to stop within {} s.", server_phrase(&set.subject), set.grace_seconds)
         }
-        ComputeEvent::VpsObserved(observed) => {
+        ComputeEvent::ServerObserved(observed) => {
             format!("{} {}.", server_phrase(&observed.subject), describe_condition(&observed.condition))
         }
-        ComputeEvent::VpsMoved(moved) => {
+        ComputeEvent::ServerMoved(moved) => {
             let held = moved
                 .mac_held_by
                 .as_ref()
@@ -616,7 +616,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 held.unwrap_or_default()
             )
         }
-        ComputeEvent::VpsRemoved(removed) => format!("{} is gone.", server_phrase(&removed.subject)),
+        ComputeEvent::ServerRemoved(removed) => format!("{} is gone.", server_phrase(&removed.subject)),
         ComputeEvent::JobStarted(started) => describe_job_start(started, host),
         ComputeEvent::JobPlanned(planned) => match &planned.cause {
             Some(cause) => format!("{} turns back: {}.", task_phrase(planned.job), named(&cause.detail)),
@@ -731,7 +731,7 @@ fn task_phrase(job: JobId) -> String {
     format!("Task {:.8}", job.to_string())
 }
 
-fn describe_change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
+fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> String {
     let (new, old) = (after.addresses_beyond(before).next(), before.addresses_beyond(after).next());
     let mac = after.nics.iter().zip(&before.nics).find(|(now, then)| now.mac != then.mac);
     let what = match (new, old, mac) {
@@ -746,7 +746,7 @@ fn describe_change(VpsChanged { after, before, .. }: &VpsChanged) -> String {
     format!("The virtual server {} {what}.", named(&before.name))
 }
 
-fn describe_access(VpsEntered { subject, access }: &VpsEntered) -> String {
+fn describe_access(ServerEntered { subject, access }: &ServerEntered) -> String {
     let name = named(&subject.name);
     match access {
         GuestAccess::Command { program, user } => {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Kind};
-use log_format::ids::{CommandId, HostId, JobId, VpsId};
+use log_format::ids::{CommandId, HostId, JobId, ServerId};
 
 use crate::decide::{plain_email, short_name};
 use crate::subjects::WantedSubject;
@@ -17,7 +17,7 @@ impl WantedSubject {
         let address = |text: &str| text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok();
         match text.split_once(':') {
             Some(("server", name)) => {
-                Some(VpsId::parse(name).map_or_else(|| Self::ServerNamed(name.to_owned()), Self::Server))
+                Some(ServerId::parse(name).map_or_else(|| Self::ServerNamed(name.to_owned()), Self::Server))
             }
             Some(("customer", name)) => Some(Self::Customer(short_name(name))),
             Some(("host", id)) => id.parse().ok().map(HostId::new).map(Self::Host),

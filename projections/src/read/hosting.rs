@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 pub use self::fencing::MajorityReason;
 pub use self::words::{actor_name, escape_for_display, filtered_text};
 use super::ReadModels;
-use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Vps};
+use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Server};
 
 /// The read models at one time.
 #[derive(Debug, Clone, Copy)]
@@ -49,9 +49,9 @@ impl<'a> Hosting<'a> {
     }
 
     /// A server's backups, the oldest first.
-    pub fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::RecoveryPoint> + use<'a> {
+    pub fn backups(self, server: &Server) -> impl DoubleEndedIterator<Item = &'a event::RecoveryPoint> + use<'a> {
         self.compute
-            .points_of(vps.id)
+            .points_of(server.id)
             .iter()
             .filter(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)))
     }
@@ -76,31 +76,31 @@ impl<'a> Hosting<'a> {
     }
 
     /// Whether a server's newest backup is older than its jobs allow.
-    pub fn has_late_backup(self, vps: &Vps) -> bool {
+    pub fn has_late_backup(self, server: &Server) -> bool {
         let plans = self
             .compute
-            .plans_of(vps)
-            .filter(|plan| !plan.is_replication() && self.compute.copies(plan, vps));
+            .plans_of(server)
+            .filter(|plan| !plan.is_replication() && self.compute.copies(plan, server));
         let (goal, newest) =
-            (plans.map(|plan| plan.goal(vps, self.now)).min(), self.backups(vps).next_back());
+            (plans.map(|plan| plan.goal(server, self.now)).min(), self.backups(server).next_back());
         goal.zip(newest).is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
     }
 
     /// Whether a server's newest recovery point in the cluster is older than its jobs allow. Without
     /// one, and without a job that would make one, its newest point at a site counts.
-    pub fn has_late_recovery_point(self, vps: &Vps) -> bool {
+    pub fn has_late_recovery_point(self, server: &Server) -> bool {
         let plans = |is_to_site: bool| {
             let own = self
                 .compute
-                .plans_of(vps)
-                .filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+                .plans_of(server)
+                .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
             own.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
-        let replica = self.compute.replicas(vps).next_back();
+        let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
-        let sent = plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, vps.id));
+        let sent = plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
         let newest = replica.or(sent.filter(|_| is_only_at_sites).max_by_key(|point| point.taken_at));
-        let goal = plans(is_only_at_sites).map(|plan| plan.goal(vps, self.now)).min();
+        let goal = plans(is_only_at_sites).map(|plan| plan.goal(server, self.now)).min();
         newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal))
     }
 }
@@ -120,6 +120,6 @@ pub const fn site_of(plan: &ScheduleState) -> Option<&String> {
 }
 
 /// Whether this is a server's former host, to which a failback moves it.
-pub fn has_left(vps: &Vps, host: HostId) -> bool {
-    vps.place.host != host && vps.former_place.as_ref().is_some_and(|place| place.host == host)
+pub fn has_left(server: &Server, host: HostId) -> bool {
+    server.place.host != host && server.former_place.as_ref().is_some_and(|place| place.host == host)
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use super::HostForecast;
@@ -17,7 +17,7 @@ pub struct HostMemory {
     /// The part that is not available to new programs.
     pub used_bytes: u64,
     /// The bytes that each of its running servers uses, with the cache of its files.
-    pub servers: Vec<(VpsId, u64)>,
+    pub servers: Vec<(ServerId, u64)>,
 }
 
 /// The memory of each host that has answered.
@@ -25,21 +25,21 @@ pub type MemoryInUse = BTreeMap<HostId, HostMemory>;
 
 /// The servers that would start on a host whose memory has run out, in the order of the failover.
 /// What is not measured is not judged.
-pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<VpsId> {
+pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<ServerId> {
     let Some(source) = memory.get(&death.host) else { return Vec::new() };
     let uses = BTreeMap::from_iter(source.servers.iter().copied());
     let mut arrived = BTreeMap::<HostId, u64>::new();
     let mut short = Vec::new();
-    for (vps, outcome) in &death.outcomes {
+    for (server, outcome) in &death.outcomes {
         let Survival::FailsOver(at) = outcome else { continue };
         let Some(target) = memory.get(&at.host) else { continue };
-        let Some(bytes) = uses.get(&vps.id) else { continue };
+        let Some(bytes) = uses.get(&server.id) else { continue };
         let sum = arrived.entry(at.host).or_default();
         *sum = sum.saturating_add(*bytes);
         // Caches can be dropped, and only the host's own figure leaves them out.
         let needed = source.used_bytes.min(*sum);
         if target.total_bytes.saturating_sub(target.used_bytes) < needed {
-            short.push(vps.id);
+            short.push(server.id);
         }
     }
     short

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::event::{BackupTarget, ReplicationInterval, CpuModel, FailoverMode, OwnFailover};
 
 use super::{Gap, GapKind, unfit_standby, unreached_standby};
-use crate::decide::{Compute, AddressFailover, Vps};
+use crate::decide::{Compute, AddressFailover, Server};
 use crate::read::Hosting;
 
 impl GapKind {
@@ -54,7 +54,7 @@ impl Gap<'_> {
     pub fn reason(&self, shown: Hosting<'_>) -> String {
         let (compute, reason) = (shown.compute, self.kind.reason());
         let servers = self.servers.iter().filter(|_| self.kind == GapKind::StandbyUnreached);
-        let standbys = servers.filter_map(|vps| unreached_standby(compute, vps));
+        let standbys = servers.filter_map(|server| unreached_standby(compute, server));
         let causes = BTreeMap::from_iter(standbys).into_iter().map(|(host, network)| {
             format!("; at {}, {}", shown.host_name(host), compute.uplink_advice(host, network))
         });
@@ -66,10 +66,10 @@ impl Gap<'_> {
     pub fn command(&self, compute: &Compute) -> String {
         let name = if let [only] = self.servers.as_slice() { &only.profile.name } else { "NAME" };
         let defaults = compute.defaults().cloned().unwrap_or_default();
-        let all = |is_so: &dyn Fn(&Vps) -> bool| self.servers.iter().all(|vps| is_so(vps));
+        let all = |is_so: &dyn Fn(&Server) -> bool| self.servers.iter().all(|server| is_so(server));
         let outside = compute
             .repositories()
-            .find(|(_, state)| state.is_open && all(&|vps| state.is_outside_of(vps.place.host)))
+            .find(|(_, state)| state.is_open && all(&|server| state.is_outside_of(server.place.host)))
             .map(|(name, _)| name);
         let any_dataset = outside.or_else(|| compute.datasets().next().map(|own| &own.name));
         let paused = |is_backup: bool| {
@@ -78,7 +78,7 @@ impl Gap<'_> {
                     && if is_backup { !plan.is_replication() } else { plan.schedule.destination.is_host() }
             });
             plans
-                .find(|plan| self.servers.iter().any(|vps| plan.selects(vps)))
+                .find(|plan| self.servers.iter().any(|server| plan.selects(server)))
                 .map(|plan| &plan.schedule.name)
         };
         let line = match self.kind {
@@ -93,7 +93,7 @@ impl Gap<'_> {
             GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
             GapKind::NotReplicated
                 if defaults.copy_minutes.is_none()
-                    && all(&|vps| vps.profile.copy_every() == ReplicationInterval::Default) =>
+                    && all(&|server| server.profile.copy_every() == ReplicationInterval::Default) =>
             {
                 "readiness defaults --copy-every 5m --failover automatic".to_owned()
             }
@@ -102,7 +102,7 @@ impl Gap<'_> {
             GapKind::NoMajority => "cluster status".to_owned(),
             GapKind::Manual
                 if defaults.failover != FailoverMode::Automatic
-                    && all(&|vps| vps.profile.failover() == OwnFailover::Default) =>
+                    && all(&|server| server.profile.failover() == OwnFailover::Default) =>
             {
                 "readiness defaults --failover automatic".to_owned()
             }
@@ -132,7 +132,7 @@ impl Gap<'_> {
     /// Names the newest processor model that all unfit standbys have, unless one has no KVM.
     fn fit_standbys(&self, compute: &Compute, name: &str) -> String {
         let newest = |host| compute.capabilities_of(host).ok()?.virtualization.below(CpuModel::V3);
-        let model = self.servers.iter().map(|vps| newest(unfit_standby(compute, vps)?)).min().flatten();
+        let model = self.servers.iter().map(|server| newest(unfit_standby(compute, server)?)).min().flatten();
         model.map_or_else(
             || "storage list".to_owned(),
             |model| format!("server set {name} --cpu-model {model}"),
@@ -141,7 +141,7 @@ impl Gap<'_> {
 
     fn make_follow(&self, compute: &Compute) -> String {
         let mut networks =
-            self.servers.iter().flat_map(|vps| compute.move_warnings(vps)).map(|(_, network)| network);
+            self.servers.iter().flat_map(|server| compute.move_warnings(server)).map(|(_, network)| network);
         match networks.find(|network| compute.follows(network) == AddressFailover::No) {
             Some(own) if compute.routing_of(own).is_routed || compute.awaits_bridge(own) => {
                 format!("network set {} --on-move HOOK", own.name)
@@ -158,7 +158,7 @@ impl Gap<'_> {
                 .repository(dataset)
                 .is_some_and(|own| own.checks.damage().or(own.problem.as_ref()).is_some())
         };
-        let dataset = self.servers.iter().flat_map(|vps| vps.backup_tests.keys()).find(has_trouble);
+        let dataset = self.servers.iter().flat_map(|server| server.backup_tests.keys()).find(has_trouble);
         dataset.map_or_else(
             || format!("backup check {name}"),
             |dataset| format!("backup dataset check {dataset}"),
@@ -166,7 +166,7 @@ impl Gap<'_> {
     }
 
     fn back_up_in(&self, name: &str, dataset: Option<&String>) -> String {
-        let follows = |vps: &&Vps| *vps.profile.backup() == BackupTarget::Default;
+        let follows = |server: &&Server| *server.profile.backup() == BackupTarget::Default;
         match dataset {
             None => "backup dataset add NAME --restic LOCATION".to_owned(),
             Some(dataset) if self.servers.iter().all(follows) => {

@@ -72,7 +72,7 @@ const FAST: Rate = Rate { bytes: 16 << 20, millis: 1_000, busy_millis: 1_000, li
 /// Three hosts with a pool each, the network `lan`, and the server `pbx` on the first host.
 struct Cluster {
     world: World,
-    pbx: VpsId,
+    pbx: ServerId,
     /// What people show; `None`: they may do everything.
     credential: Option<Credential>,
 }
@@ -83,7 +83,7 @@ impl Cluster {
     }
 
     fn at_level(level: Level) -> Self {
-        let mut cluster = Self { world: World::new(), pbx: VpsId::default(), credential: None };
+        let mut cluster = Self { world: World::new(), pbx: ServerId::default(), credential: None };
         for (number, host) in (1..).zip([ONE, TWO, THREE]) {
             let (name, addresses) =
                 (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
@@ -102,12 +102,12 @@ impl Cluster {
         self.world.model.compute()
     }
 
-    fn vps(&self, name: &str) -> &Vps {
+    fn server(&self, name: &str) -> &Server {
         self.state().named(name).unwrap()
     }
 
     fn nic(&self, name: &str) -> Nic {
-        self.vps(name).profile.nics[0].clone()
+        self.server(name).profile.nics[0].clone()
     }
 
     /// The newest job.
@@ -239,7 +239,7 @@ impl Cluster {
 
     /// Fails `pbx` over from its host, which falls silent.
     fn fail_over(&mut self) {
-        self.lose(self.vps("pbx").place.host);
+        self.lose(self.server("pbx").place.host);
         assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
         self.work_until(Some(Step::Stop));
         self.report(THREE, Report::Lapsed(self.job().id));
@@ -256,9 +256,9 @@ impl Cluster {
         self.work_until(None);
     }
 
-    fn create(&mut self, new: NewVps) -> VpsId {
+    fn create(&mut self, new: NewServer) -> ServerId {
         self.complete(create(new));
-        self.job().vps().unwrap()
+        self.job().server().unwrap()
     }
 
     /// Runs a schedule now, to its end.
@@ -280,8 +280,8 @@ impl Cluster {
     }
 
     fn observe(&mut self, name: &str, condition: Condition) -> Vec<Event> {
-        let Vps { id: vps, generation, place, .. } = self.vps(name).clone();
-        self.report(place.host, Report::Condition { vps, generation, condition })
+        let Server { id: server, generation, place, .. } = self.server(name).clone();
+        self.report(place.host, Report::Condition { server, generation, condition })
     }
 
     /// Lets a host be silent for longer than any job waits.
@@ -305,7 +305,7 @@ impl Cluster {
     }
 
     fn exposure(&self, name: &str) -> Option<&str> {
-        self.state().protection_gap(self.vps(name)).map(ProtectionGap::name)
+        self.state().protection_gap(self.server(name)).map(ProtectionGap::name)
     }
 
     /// Starts a takeover by the second host, which passes its check.
@@ -324,7 +324,7 @@ impl Cluster {
     }
 
     fn takeover_from(&self, point: Option<RecoveryPointId>, is_forced: bool) -> ComputeCommand {
-        ComputeCommand::Takeover { vps: self.pbx, to: TWO, point, is_forced, reason: "test".to_owned() }
+        ComputeCommand::Takeover { server: self.pbx, to: TWO, point, is_forced, reason: "test".to_owned() }
     }
 }
 
@@ -339,30 +339,30 @@ fn capabilities() -> HostCapabilities {
     }
 }
 
-fn network(name: &str, range: &str, partition: &str) -> VpsNetwork {
+fn network(name: &str, range: &str, partition: &str) -> ServerNetwork {
     let range: ipnet::IpNet = range.parse().unwrap();
     let gateway = range.hosts().find(|address| *address != range.network()).unwrap_or(range.addr());
     let [name, partition, bridge] = [name, partition, "br0"].map(str::to_owned);
-    VpsNetwork { name, partition, range, bridge, gateway, has_decoys: false }
+    ServerNetwork { name, partition, range, bridge, gateway, has_decoys: false }
 }
 
-fn new(name: &str) -> NewVps {
-    NewVps::named(name, Source::Template("busybox".to_owned()))
+fn new(name: &str) -> NewServer {
+    NewServer::named(name, Source::Template("busybox".to_owned()))
 }
 
-fn new_in(partition: &str, name: &str) -> NewVps {
-    NewVps { partition: Some(partition.to_owned()), ..new(name) }
+fn new_in(partition: &str, name: &str) -> NewServer {
+    NewServer { partition: Some(partition.to_owned()), ..new(name) }
 }
 
-fn set_option(vps: VpsId, option: VpsOption) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange::default(), vec![option])
+fn set_option(server: ServerId, option: ServerOption) -> ComputeCommand {
+    ComputeCommand::Change(server, ServerChange::default(), vec![option])
 }
 
-fn set_memory(vps: VpsId, bytes: u64) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange { memory_bytes: Some(bytes), ..VpsChange::default() }, Vec::new())
+fn set_memory(server: ServerId, bytes: u64) -> ComputeCommand {
+    ComputeCommand::Change(server, ServerChange { memory_bytes: Some(bytes), ..ServerChange::default() }, Vec::new())
 }
 
-fn create(new: NewVps) -> ComputeCommand {
+fn create(new: NewServer) -> ComputeCommand {
     ComputeCommand::Create(new, Vec::new(), None)
 }
 
@@ -371,7 +371,7 @@ fn set_decoys_in_lan() -> ComputeCommand {
     ComputeCommand::ChangeNetwork("lan".to_owned(), change, PolicyChange::default())
 }
 
-fn clone_of(original: VpsId, name: &str) -> ComputeCommand {
+fn clone_of(original: ServerId, name: &str) -> ComputeCommand {
     let (name, card) = (name.to_owned(), NicRequest::default());
     ComputeCommand::Clone(NewClone {
         with_trunks: false,
@@ -388,8 +388,8 @@ fn mac(last: u8) -> Mac {
     Mac([2, 0, 0, 0, 0, last])
 }
 
-fn set_mac(vps: VpsId, mac: Mac) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange { mac: Some(mac), ..VpsChange::default() }, Vec::new())
+fn set_mac(server: ServerId, mac: Mac) -> ComputeCommand {
+    ComputeCommand::Change(server, ServerChange { mac: Some(mac), ..ServerChange::default() }, Vec::new())
 }
 
 /// A paused job that replicates all servers to the second host every four hours.
@@ -440,10 +440,10 @@ fn sealed() -> Sealed {
 }
 
 /// A copy from outside, whose server and point are known by one byte each.
-fn found(vps: u8, point: u8, spec: &VpsSpec) -> FoundRecoveryPoint {
-    let (vps, point, taken_at) =
-        (VpsId::new([vps; 16]), RecoveryPointId::new([point; 16]), Timestamp::from_seconds(point.into()));
-    FoundRecoveryPoint { vps, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
+fn found(server: u8, point: u8, spec: &ServerSpec) -> FoundRecoveryPoint {
+    let (server, point, taken_at) =
+        (ServerId::new([server; 16]), RecoveryPointId::new([point; 16]), Timestamp::from_seconds(point.into()));
+    FoundRecoveryPoint { server, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
 }
 
 fn sent(rate: Rate) -> Output {

@@ -9,9 +9,9 @@ use std::time::Duration;
 use engine_protocol::fencing::agent::{AgentAction, Agent, CLAIM_INTERVAL, Frame, LocalServer, NoticeKind};
 use engine_protocol::fencing::{WatchMode, LeaseGate, Orders, ProbedNetwork, WatchedServer};
 use log_format::event::Mac;
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 
-const PBX: VpsId = VpsId::new([1; 16]);
+const PBX: ServerId = ServerId::new([1; 16]);
 const CARD: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const ROUTER: Mac = Mac([2, 0, 0, 0, 0, 9]);
 /// The step at which the story begins, and the number of steps in a second.
@@ -26,7 +26,7 @@ fn orders(host: u64, mode: Option<WatchMode>) -> Orders {
     let (name, guest) = ("lan".to_owned(), "192.0.2.9/24".parse().unwrap());
     let (holder, epoch) = (HostId::new(1), Epoch::new(1));
     let watched = mode.map(|mode| WatchedServer {
-        vps: PBX,
+        server: PBX,
         holder,
         epoch,
         network: name.clone(),
@@ -68,7 +68,7 @@ impl Pair {
     }
 
     fn held(&self) -> [LocalServer; 1] {
-        [LocalServer { vps: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
+        [LocalServer { server: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
     }
 
     /// Carries out what the source does. So many percent of the frames pass its port.

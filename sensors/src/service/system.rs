@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +35,7 @@ const BEFORE_ARRIVAL: Duration = Duration::from_secs(600);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct System {
     /// The server that has the address; `None`: it is a named system's.
-    pub(super) owner: Option<VpsId>,
+    pub(super) owner: Option<ServerId>,
     #[serde(rename = "sight")]
     pub(super) completeness: Completeness,
     pub(super) phones: Phones,
@@ -68,7 +68,7 @@ pub(super) struct System {
 }
 
 impl System {
-    pub(super) fn new(owner: Option<VpsId>, watched_since: Option<Timestamp>) -> Self {
+    pub(super) fn new(owner: Option<ServerId>, watched_since: Option<Timestamp>) -> Self {
         Self {
             owner,
             completeness: Completeness::new(watched_since),

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::codec::{decode_state, encode_state};
 use log_format::event::{MissingOffice, PhonesBack};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::outcomes::Part;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ const KIND: &[u8] = b"tracker";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrackedServer {
     /// What was seen at an address is forgotten when another server gets it.
-    pub id: VpsId,
+    pub id: ServerId,
     /// Its partition, which shares the places for phones with the others.
     pub partition: String,
     /// All its addresses.
@@ -67,7 +67,7 @@ pub struct Tracker {
     has_changed: bool,
     /// The partition of each server. It is not saved, since the host tells it again.
     #[serde(skip)]
-    partitions: BTreeMap<VpsId, String>,
+    partitions: BTreeMap<ServerId, String>,
     /// How often phones have come from another host.
     #[serde(skip)]
     imports: u64,

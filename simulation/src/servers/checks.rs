@@ -8,9 +8,9 @@ use log_format::event::{
     ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, RecoveryPoint, PoolRef,
     SnapshotPurpose, Step,
 };
-use log_format::ids::{HostId, JobId, LogIndex, VpsId};
+use log_format::ids::{HostId, JobId, LogIndex, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Vps, VpsState};
+use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Server, ServerPhase};
 
 use super::Work;
 use super::engine::{Ceph, Engine, Key, SHARED, Store};
@@ -37,7 +37,7 @@ pub(super) struct Checks {
     /// which would have to stop it, is dead.
     pub(super) spares_unwatched: bool,
     /// Servers that were taken from these hosts by force, and may still run there.
-    forced: BTreeSet<(VpsId, HostId)>,
+    forced: BTreeSet<(ServerId, HostId)>,
     slots: BTreeSet<(String, Timestamp)>,
     /// The time from which each schedule was last told to go on.
     resets: BTreeMap<String, Timestamp>,
@@ -51,7 +51,7 @@ fn holds(condition: bool, detail: impl FnOnce() -> String) -> Result<(), Violati
 }
 
 fn key(point: &RecoveryPoint) -> Key {
-    (point.place.pool.clone(), point.vps, point.id)
+    (point.place.pool.clone(), point.server, point.id)
 }
 
 impl Checks {
@@ -89,7 +89,7 @@ impl Checks {
             } else if let ComputeEvent::ScheduleRemoved(removed) = event {
                 // A later schedule of the same name is another one, and has claimed nothing.
                 self.slots.retain(|(name, _)| *name != removed.schedule);
-            } else if let ComputeEvent::VpsMoved(moved) = event {
+            } else if let ComputeEvent::ServerMoved(moved) = event {
                 self.check_switch(moved.subject.id, machines)?;
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
                 self.check_kept(&removed.leftover, machines)?;
@@ -108,9 +108,9 @@ impl Checks {
             return Ok(());
         }
         let state = self.model.compute();
-        self.forced.retain(|(vps, host)| {
-            state.open_jobs().any(|job| job.vps() == Some(*vps) && job.changes_host())
-                || state.leftovers().any(|(left, _)| (left.vps, left.place.host) == (*vps, *host))
+        self.forced.retain(|(server, host)| {
+            state.open_jobs().any(|job| job.server() == Some(*server) && job.changes_host())
+                || state.leftovers().any(|(left, _)| (left.server, left.place.host) == (*server, *host))
         });
         check_pruned(&before, state, &events)?;
         check_owners(state)?;
@@ -126,7 +126,7 @@ impl Checks {
     ) -> Result<(), Violation> {
         let (state, is_done) = (self.model.compute(), *outcome == JobOutcome::Completed);
         let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
-        let vps = job.vps().and_then(|id| state.vps(id));
+        let server = job.server().and_then(|id| state.server(id));
         let has_effect = match &job.work {
             Kind::MakePool { .. }
             | Kind::ChangePool(_)
@@ -137,19 +137,19 @@ impl Checks {
             | Kind::Stop { .. }
             | Kind::Update { .. }
             | Kind::Restart => is_done,
-            Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
+            Kind::Snapshot { label } => job.server().and_then(|server| state.labelled(server, label)).is_some(),
             Kind::Rollback { .. } if is_interrupted(job) => {
                 self.work.exempted.interrupted_rollback = 1;
                 is_done
             }
             Kind::Rollback { .. } => {
-                let volume = job.vps().and_then(|vps| machines.store(&job.at)?.volume(vps, &job.at.pool));
+                let volume = job.server().and_then(|server| machines.store(&job.at)?.volume(server, &job.at.pool));
                 job.cause.is_none() && volume.is_some_and(|volume| volume.epoch == job.epoch)
             }
-            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => vps.is_some(),
-            Kind::Delete => vps.is_none(),
-            Kind::Copy { to, .. } => job.vps().and_then(|vps| state.point(vps, job.point(), to)).is_some(),
-            Kind::Move { to } | Kind::Takeover { to, .. } => vps.is_some_and(|vps| vps.place == *to),
+            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => server.is_some(),
+            Kind::Delete => server.is_none(),
+            Kind::Copy { to, .. } => job.server().and_then(|server| state.point(server, job.point(), to)).is_some(),
+            Kind::Move { to } | Kind::Takeover { to, .. } => server.is_some_and(|server| server.place == *to),
         };
         holds(has_effect == is_done, || format!("neither done nor undone: {job:?}"))?;
         self.work.done += u64::from(is_done);
@@ -163,20 +163,20 @@ impl Checks {
 
     /// Checks that when a move gives a server to its target, or back to its source, the new owner
     /// has every write and the former one does not run it.
-    fn check_switch(&mut self, id: VpsId, machines: Machines<'_>) -> Result<(), Violation> {
+    fn check_switch(&mut self, id: ServerId, machines: Machines<'_>) -> Result<(), Violation> {
         let state = self.model.compute();
-        let job = state.jobs().find(|job| job.vps() == Some(id) && job.changes_host());
-        let (Some(Job { work: Kind::Move { to }, at, .. }), Some(vps)) = (job, state.vps(id)) else {
+        let job = state.jobs().find(|job| job.server() == Some(id) && job.changes_host());
+        let (Some(Job { work: Kind::Move { to }, at, .. }), Some(server)) = (job, state.server(id)) else {
             return Ok(());
         };
-        let former = if vps.place == *to { at } else { to };
+        let former = if server.place == *to { at } else { to };
         let writes = |place: &PoolRef| Some(machines.store(place)?.volume(id, &place.pool)?.writes);
-        let (made, brought) = (writes(former), writes(&vps.place));
+        let (made, brought) = (writes(former), writes(&server.place));
         let runs_on =
             machines.engines.get(&former.host).is_some_and(|engine| engine.guests.contains_key(&id));
         // A move that turns back keeps what the server may have written at its target.
         let left = state.leftovers().map(|(left, _)| left).find(|left| {
-            left.vps == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
+            left.server == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
         });
         let is_kept = left.is_some() && job.is_some_and(|job| job.cause.is_some());
         self.to_keep.extend(left.cloned().zip(made).filter(|_| is_kept));
@@ -192,7 +192,7 @@ impl Checks {
         let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains) else {
             return Ok(());
         };
-        let point = self.model.compute().point(left.vps, id, &left.place);
+        let point = self.model.compute().point(left.server, id, &left.place);
         let kept = point.and_then(|point| machines.store(&left.place)?.snapshots.get(&key(point)));
         holds(Some(&made) <= kept, || format!("{left:?} keeps {kept:?} of {made} writes"))
     }
@@ -201,20 +201,20 @@ impl Checks {
     pub(super) fn check(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
         let foreign = machines.ceph.foreign_write;
         holds(foreign.is_none(), || format!("two hosts write into one image: {foreign:?}"))?;
-        let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
+        let mut hosts: BTreeMap<ServerId, HostId> = BTreeMap::new();
         for (host, engine) in machines.engines {
-            for vps in engine.guests.keys().filter(|vps| engine.is_plugged_in(**vps, now)) {
+            for server in engine.guests.keys().filter(|server| engine.is_plugged_in(**server, now)) {
                 let is_twice = || {
-                    machines.engines.iter().any(|(other, its)| other != host && its.is_plugged_in(*vps, now))
+                    machines.engines.iter().any(|(other, its)| other != host && its.is_plugged_in(*server, now))
                 };
-                if self.forced.contains(&(*vps, *host)) {
+                if self.forced.contains(&(*server, *host)) {
                     self.work.exempted.forced |= u64::from(is_twice());
                 } else if self.spares_unwatched && engine.lacks_classifier && !engine.is_up() {
                     self.work.exempted.unwatched |= u64::from(is_twice());
                 } else {
-                    let other = hosts.insert(*vps, *host);
+                    let other = hosts.insert(*server, *host);
                     holds(other.is_none(), || {
-                        format!("{vps} is on the network from {host} and from {other:?}")
+                        format!("{server} is on the network from {host} and from {other:?}")
                     })?;
                 }
             }
@@ -231,10 +231,10 @@ impl Checks {
         let left = state.leftovers().next().map(|(left, _)| format!("{left:?} stays"));
         let open = || state.plans().find_map(|plan| plan.open_run()).map(|run| format!("{run:?} stays open"));
         let astray = || {
-            let vps = state
+            let server = state
                 .servers()
-                .find(|vps| !is_as_wanted(state, vps, machines, now) && !awaits_rollback(state, vps))?;
-            Some(format!("not as wanted: {vps:?}"))
+                .find(|server| !is_as_wanted(state, server, machines, now) && !awaits_rollback(state, server))?;
+            Some(format!("not as wanted: {server:?}"))
         };
         let stray = || {
             machines
@@ -264,14 +264,14 @@ fn is_interrupted(job: &Job) -> bool {
 }
 
 /// Whether a server may lack its volume because of a rollback.
-fn awaits_rollback(state: &Compute, vps: &Vps) -> bool {
-    let mut own = state.jobs().filter(|job| job.vps() == Some(vps.id) && job.at == vps.place);
+fn awaits_rollback(state: &Compute, server: &Server) -> bool {
+    let mut own = state.jobs().filter(|job| job.server() == Some(server.id) && job.at == server.place);
     own.any(|job| job.is_replacing_volume() || is_interrupted(job))
 }
 
-fn is_as_wanted(state: &Compute, vps: &Vps, machines: Machines<'_>, now: Duration) -> bool {
-    let runs = machines.engines.get(&vps.place.host).is_some_and(|engine| engine.is_plugged_in(vps.id, now));
-    runs == vps.is_on && state.state_of(vps) == if vps.is_on { VpsState::Running } else { VpsState::Stopped }
+fn is_as_wanted(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {
+    let runs = machines.engines.get(&server.place.host).is_some_and(|engine| engine.is_plugged_in(server.id, now));
+    runs == server.is_on && state.state_of(server) == if server.is_on { ServerPhase::Running } else { ServerPhase::Stopped }
 }
 
 /// Describes a volume or snapshot on a host that the log does not name.
@@ -279,10 +279,10 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
     if !engine.is_up() || !engine.late.is_empty() {
         return Some("is not calm".to_owned());
     }
-    let is_used = |id: &VpsId, pool: &str| {
-        state.vps(*id).is_some_and(|vps| vps.place.host == host && vps.place.pool == pool)
+    let is_used = |id: &ServerId, pool: &str| {
+        state.server(*id).is_some_and(|server| server.place.host == host && server.place.pool == pool)
     };
-    let has_points = |id: &VpsId| {
+    let has_points = |id: &ServerId| {
         state.points_of(*id).iter().any(|own| own.place.host == host && own.place.pool == SHARED)
     };
     let volume = engine
@@ -291,32 +291,32 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         .keys()
         .find(|(id, pool)| !is_used(id, pool))
         .map(|(id, _)| id)
-        .or(engine.guests.keys().find(|id| state.vps(**id).is_none_or(|vps| vps.place.host != host)))
+        .or(engine.guests.keys().find(|id| state.server(**id).is_none_or(|server| server.place.host != host)))
         .or(engine.images.keys().find(|id| !is_used(id, SHARED) && !has_points(id)))
         .or(engine.disk.drafts.first());
     let is_named = |held: &Key| state.points().any(|point| point.place.host == host && key(point) == *held);
     let snapshot = engine.disk.snapshots.keys().find(|held| !is_named(held)).or(engine.disk.spools.first());
-    let volume = volume.map(|vps| format!("keeps a volume of {vps}"));
+    let volume = volume.map(|server| format!("keeps a volume of {server}"));
     volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
 }
 
 fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
-    let is_used = |id: VpsId| state.vps(id).is_some_and(|vps| vps.place.pool == SHARED);
+    let is_used = |id: ServerId| state.server(id).is_some_and(|server| server.place.pool == SHARED);
     let is_for_snapshots = |id| store.volume(id, SHARED).is_none() && store.holdings().any(|own| own.0 == id);
     let image = images.keys().find(|id| !is_used(**id) && !is_for_snapshots(**id)).or(store.drafts.first());
     let snapshot = store.snapshots.keys().find(|held| state.points().all(|point| key(point) != **held));
     let snapshot = snapshot.or(store.spools.first()).map(|key| format!("Ceph keeps the snapshot {key:?}"));
-    image.map(|vps| format!("Ceph keeps the image of {vps}")).or(snapshot)
+    image.map(|server| format!("Ceph keeps the image of {server}")).or(snapshot)
 }
 
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
 fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
     let is_kept =
         |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
-    for old in before.iter().filter(is_kept).filter(|old| state.point(old.vps, old.id, &old.place).is_none())
+    for old in before.iter().filter(is_kept).filter(|old| state.point(old.server, old.id, &old.place).is_none())
     {
         let is_cause = |event: &&ComputeEvent| {
-            matches!(event, ComputeEvent::VpsRemoved(removed) if removed.subject.id == old.vps
+            matches!(event, ComputeEvent::ServerRemoved(removed) if removed.subject.id == old.server
                 && matches!(old.purpose, SnapshotPurpose::Replica(_)))
         };
         // A job's recovery points may move to another host with their server.
@@ -324,14 +324,14 @@ fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEve
         // Another job may replace one that follows the defaults, and a person may switch those off.
         let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(job) if state.plan(job).is_some_and(|plan| plan.follows_defaults));
         let is_off = is_of_defaults
-            && state.vps(old.vps).is_some_and(|vps| vps.safety.copies.is_none() && !is_copied(state, vps));
+            && state.server(old.server).is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
         let is_peer = |new: &&RecoveryPoint| {
             (new.purpose == old.purpose && (may_move || new.place == old.place))
                 || (is_of_defaults && matches!(new.purpose, SnapshotPurpose::Replica(_)))
         };
         let is_older =
             |peer: &RecoveryPoint| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
-        let has_newer = state.points_of(old.vps).iter().filter(is_peer).any(|peer| !is_older(peer));
+        let has_newer = state.points_of(old.server).iter().filter(is_peer).any(|peer| !is_older(peer));
         holds(has_newer || is_off || events.iter().any(is_cause), || {
             format!("pruned without a newer one: {old:?}")
         })?;
@@ -339,13 +339,13 @@ fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEve
     Ok(())
 }
 
-fn is_copied(state: &Compute, vps: &Vps) -> bool {
-    state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
+fn is_copied(state: &Compute, server: &Server) -> bool {
+    state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
 }
 
 fn check_owners(state: &Compute) -> Result<(), Violation> {
     let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-    for Vps { profile, .. } in state.servers() {
+    for Server { profile, .. } in state.servers() {
         let is_own = profile.addresses().all(|own| addresses.insert(own.address))
             && profile.nics.iter().all(|card| macs.insert(card.mac.0));
         holds(is_own && names.insert(&profile.name), || format!("another server has a part of {profile:?}"))?;
@@ -360,13 +360,13 @@ fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> 
             machines.store(&point.place).is_some_and(|store| store.snapshots.contains_key(&key(point)));
         holds(is_there, || format!("lost: {point:?}"))?;
     }
-    for vps in state.servers() {
+    for server in state.servers() {
         let exemptions =
-            |job: &Job| job.vps() == Some(vps.id) && (job.creates_server() || job.work == Kind::Delete);
+            |job: &Job| job.server() == Some(server.id) && (job.creates_server() || job.work == Kind::Delete);
         let is_there =
-            machines.store(&vps.place).and_then(|store| store.volume(vps.id, &vps.place.pool)).is_some();
-        holds(is_there || state.open_jobs().any(exemptions) || awaits_rollback(state, vps), || {
-            format!("no volume: {vps:?}")
+            machines.store(&server.place).and_then(|store| store.volume(server.id, &server.place.pool)).is_some();
+        holds(is_there || state.open_jobs().any(exemptions) || awaits_rollback(state, server), || {
+            format!("no volume: {server:?}")
         })?;
     }
     Ok(())

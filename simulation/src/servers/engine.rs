@@ -19,7 +19,7 @@ use engine_protocol::{
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 
 pub(super) use self::alone::HOST_WAIT;
 use self::ceph::Client;
@@ -46,12 +46,12 @@ pub(super) struct Engine {
     pub(super) late: Vec<Flight>,
     pools: BTreeSet<String>,
     /// The highest epoch of each server, and whether it was wiped in it.
-    fences: BTreeMap<VpsId, (Epoch, bool)>,
+    fences: BTreeMap<ServerId, (Epoch, bool)>,
     /// The end of each lease, and the grace period within which the service then stops the server;
     /// `None`: the kernel unplugs it instead.
-    leases: BTreeMap<VpsId, (Duration, Option<Duration>)>,
+    leases: BTreeMap<ServerId, (Duration, Option<Duration>)>,
     /// What the kernel knows of the servers that their gateway fences.
-    pub(super) gates: BTreeMap<VpsId, (FencedServer, LeaseGate)>,
+    pub(super) gates: BTreeMap<ServerId, (FencedServer, LeaseGate)>,
     pub(super) agent: Agent,
     /// What may start without the cluster, and what a person has started from a recovery point.
     pub(super) startable: Vec<Startable>,
@@ -70,24 +70,24 @@ pub(super) struct Engine {
     pub(super) misreports_starts: bool,
     pub(super) is_shutting_down: bool,
     pub(super) disk: Store,
-    records: BTreeMap<VpsId, volumes::Record>,
-    pub(super) images: BTreeMap<VpsId, images::Image>,
+    records: BTreeMap<ServerId, volumes::Record>,
+    pub(super) images: BTreeMap<ServerId, images::Image>,
     /// The pool from which each guest runs, and what the guest believes its volume to hold.
-    caches: BTreeMap<VpsId, (String, u64)>,
-    pub(super) guests: BTreeMap<VpsId, Option<Mac>>,
+    caches: BTreeMap<ServerId, (String, u64)>,
+    pub(super) guests: BTreeMap<ServerId, Option<Mac>>,
     /// The settings with which each server was last started or reconfigured.
-    pub(super) definitions: BTreeMap<VpsId, RunConfig>,
+    pub(super) definitions: BTreeMap<ServerId, RunConfig>,
     /// Whether its owner writes into the volumes, so that the servers count no writes themselves.
     pub(super) is_written_to: bool,
     /// The archives that have arrived, each with its pool and its contents.
-    pub(super) archives: BTreeMap<VpsId, (String, u64)>,
+    pub(super) archives: BTreeMap<ServerId, (String, u64)>,
     pub(super) has_machines: bool,
     /// Whether it is a new system that has yet to adopt the pools on its disk.
     pub(super) is_unmounted: bool,
     /// The machines that a live move of this epoch has paused for good.
-    handed_over: BTreeMap<VpsId, Epoch>,
+    handed_over: BTreeMap<ServerId, Epoch>,
     /// The machines that a live move of this epoch has brought.
-    arrived: BTreeMap<VpsId, Epoch>,
+    arrived: BTreeMap<ServerId, Epoch>,
 }
 
 pub(super) fn problem(code: ProblemCode) -> Problem {
@@ -133,10 +133,10 @@ impl Engine {
         if self.is_up() && self.defect != Some(EngineDefect::NoWatchdog) {
             let is_due =
                 |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
-            self.guests.retain(|vps, _| !self.leases.get(vps).is_some_and(is_due));
+            self.guests.retain(|server, _| !self.leases.get(server).is_some_and(is_due));
         }
-        for vps in Vec::from_iter(self.guests.keys().copied().filter(|_| !self.is_written_to)) {
-            self.write(ceph, vps, |writes| writes + 1);
+        for server in Vec::from_iter(self.guests.keys().copied().filter(|_| !self.is_written_to)) {
+            self.write(ceph, server, |writes| writes + 1);
         }
         if self.is_up() {
             self.drop_dead_images(ceph);
@@ -145,12 +145,12 @@ impl Engine {
     }
 
     /// Whether a server runs, and the kernel passes its frames.
-    pub(super) fn is_plugged_in(&self, vps: VpsId, now: Duration) -> bool {
-        let is_unplugged = match self.gates.get(&vps) {
+    pub(super) fn is_plugged_in(&self, server: ServerId, now: Duration) -> bool {
+        let is_unplugged = match self.gates.get(&server) {
             Some((_, gate)) => !gate.is_open(now),
-            None => matches!(self.leases.get(&vps), Some((end, None)) if *end <= now),
+            None => matches!(self.leases.get(&server), Some((end, None)) if *end <= now),
         };
-        self.guests.contains_key(&vps) && (!is_unplugged || self.defect == Some(EngineDefect::NoWatchdog))
+        self.guests.contains_key(&server) && (!is_unplugged || self.defect == Some(EngineDefect::NoWatchdog))
     }
 
     /// Stops all servers for the machine's shutdown. Returns whether the service did so.
@@ -167,35 +167,35 @@ impl Engine {
             return Err(problem(ProblemCode::Fenced));
         }
         self.sequence = grant.sequence;
-        self.leases.retain(|vps, _| !grant.released.contains(vps));
+        self.leases.retain(|server, _| !grant.released.contains(server));
         let end = Duration::from_millis(grant.until_millis);
         if self.lacks_classifier {
-            for (vps, grace_seconds) in &grant.renewed {
-                self.leases.insert(*vps, (end, Some(Duration::from_secs((*grace_seconds).into()))));
+            for (server, grace_seconds) in &grant.renewed {
+                self.leases.insert(*server, (end, Some(Duration::from_secs((*grace_seconds).into()))));
             }
-            for vps in &grant.revoked {
-                let (end, _) = self.leases.entry(*vps).or_insert((now, Some(Duration::ZERO)));
+            for server in &grant.revoked {
+                let (end, _) = self.leases.entry(*server).or_insert((now, Some(Duration::ZERO)));
                 *end = now.min(*end);
             }
             return Ok(EngineResponse::Leased { unplugs: false });
         }
-        self.leases.extend(grant.renewed.iter().map(|(vps, _)| (*vps, (end, None))));
-        self.leases.extend(grant.revoked.iter().map(|vps| (*vps, (Duration::ZERO, None))));
-        let renewed = grant.renewed.iter().map(|(vps, _)| vps).chain(&grant.released).chain(&grant.revoked);
-        let before = BTreeMap::from_iter(renewed.filter_map(|vps| self.gates.remove_entry(vps)));
-        for fence in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.vps)) {
-            let mut gate = before.get(&fence.vps).map(|own| own.1).unwrap_or_default();
+        self.leases.extend(grant.renewed.iter().map(|(server, _)| (*server, (end, None))));
+        self.leases.extend(grant.revoked.iter().map(|server| (*server, (Duration::ZERO, None))));
+        let renewed = grant.renewed.iter().map(|(server, _)| server).chain(&grant.released).chain(&grant.revoked);
+        let before = BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
+        for fence in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.server)) {
+            let mut gate = before.get(&fence.server).map(|own| own.1).unwrap_or_default();
             gate.epoch = gate.epoch.max(fence.epoch);
             gate.renewed_at = gate.renewed_at.max(fence.confirmed_at);
-            self.gates.insert(fence.vps, (fence.clone(), gate));
+            self.gates.insert(fence.server, (fence.clone(), gate));
         }
         Ok(EngineResponse::Leased { unplugs: true })
     }
 
     pub(super) fn running(&self) -> Option<Vec<Running>> {
         let running =
-            self.guests.iter().map(|(vps, mac)| Running { vps: *vps, mac: *mac, is_impaired: false });
-        let paused = self.handed_over.keys().map(|vps| Running { vps: *vps, mac: None, is_impaired: true });
+            self.guests.iter().map(|(server, mac)| Running { server: *server, mac: *mac, is_impaired: false });
+        let paused = self.handed_over.keys().map(|server| Running { server: *server, mac: None, is_impaired: true });
         self.is_up().then(|| running.chain(paused).collect())
     }
 
@@ -229,11 +229,11 @@ impl Engine {
 
     /// Snapshots outlive their volume, so a stream passes in the epoch of a wipe.
     pub(super) fn admit_stream(&mut self, fence: Fence) -> Result<(), Problem> {
-        if self.fences.get(&fence.vps) == Some(&(fence.epoch, true)) { Ok(()) } else { self.admit(fence) }
+        if self.fences.get(&fence.server) == Some(&(fence.epoch, true)) { Ok(()) } else { self.admit(fence) }
     }
 
-    fn pass_fence(&mut self, Fence { vps, epoch }: Fence, is_wipe: bool) -> Result<(), Problem> {
-        let known = self.fences.entry(vps).or_default();
+    fn pass_fence(&mut self, Fence { server, epoch }: Fence, is_wipe: bool) -> Result<(), Problem> {
+        let known = self.fences.entry(server).or_default();
         if (epoch, is_wipe) < *known && self.defect != Some(EngineDefect::NoFences) {
             return Err(problem(ProblemCode::Fenced));
         }
@@ -251,20 +251,20 @@ impl Engine {
             EngineRequest::ReplaceVolume { fence, pool, point } => {
                 self.remove_replaced_volume(ceph, *fence, pool, *point)
             }
-            EngineRequest::Wipe(fence) if self.borrowed.iter().any(|own| own.fence.vps == fence.vps) => {
+            EngineRequest::Wipe(fence) if self.borrowed.iter().any(|own| own.fence.server == fence.server) => {
                 Err(problem(ProblemCode::Invalid))
             }
             EngineRequest::Wipe(fence) | EngineRequest::Shared(SharedRequest::Detach(fence, _)) => {
                 self.pass_fence(*fence, true)?;
-                self.guests.remove(&fence.vps);
-                self.handed_over.remove(&fence.vps);
-                self.arrived.remove(&fence.vps);
+                self.guests.remove(&fence.server);
+                self.handed_over.remove(&fence.server);
+                self.arrived.remove(&fence.server);
                 Ok(())
             }
             EngineRequest::Start(fence, _) | EngineRequest::Stop(fence, _) => {
                 self.admit(*fence)?;
-                self.handed_over.retain(|vps, epoch| *vps != fence.vps || fence.epoch <= *epoch);
-                if self.handed_over.contains_key(&fence.vps) {
+                self.handed_over.retain(|server, epoch| *server != fence.server || fence.epoch <= *epoch);
+                if self.handed_over.contains_key(&fence.server) {
                     Err(problem(ProblemCode::EngineFailed))
                 } else {
                     Ok(())
@@ -332,12 +332,12 @@ impl Engine {
         self.begin(ceph, order)?;
         let missing = || problem(ProblemCode::Missing);
         let started =
-            |vps: &VpsId, mac| Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
+            |server: &ServerId, mac| Ok(EngineResponse::Started(Running { server: *server, mac, is_impaired: false }));
         match order {
             EngineRequest::AddImage { .. } => return Ok(EngineResponse::Bytes(1)),
             EngineRequest::ChangePool(..) => {}
             EngineRequest::Archive(ArchiveRequest::AwaitImport(fence)) => {
-                let (pool, writes) = self.archives.get(&fence.vps).cloned().ok_or_else(missing)?;
+                let (pool, writes) = self.archives.get(&fence.server).cloned().ok_or_else(missing)?;
                 self.fill_volume(ceph, *fence, &pool, writes)?;
             }
             EngineRequest::Version
@@ -372,23 +372,23 @@ impl Engine {
             | EngineRequest::MeasureVolume(_) => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Migration(MigrationRequest::Conclude(fence)) => {
                 let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&fence.epoch);
-                return Ok(EngineResponse::Arrived(self.arrived.get(&fence.vps).filter(is_own).map(|_| 1)));
+                return Ok(EngineResponse::Arrived(self.arrived.get(&fence.server).filter(is_own).map(|_| 1)));
             }
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant, now),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
             EngineRequest::CheckRequirements(needs) => {
                 let pool = &needs.definition.pool;
                 if let Some(point) = needs.point {
-                    self.store(ceph, pool, needs.vps)?.snapshot(pool, needs.vps, point)?;
+                    self.store(ceph, pool, needs.server)?.snapshot(pool, needs.server, point)?;
                 } else if pool == SHARED {
                     ceph.answer(self.host)?;
                 }
-                self.check_vacant(ceph, needs.vps, pool)?;
+                self.check_vacant(ceph, needs.server, pool)?;
             }
             EngineRequest::Shared(request) => {
                 let answer = self.finish_shared(ceph, request)?;
                 if let SharedRequest::Detach(fence, _) = request {
-                    self.forget_ended_lease(fence.vps, now);
+                    self.forget_ended_lease(fence.server, now);
                 }
                 return Ok(answer);
             }
@@ -398,80 +398,80 @@ impl Engine {
                 self.make_volume(ceph, *fence, pool, contents)?;
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
-                self.make_volume(ceph, *fence, pool, &Contents::Point { of: fence.vps, point: *point })?;
+                self.make_volume(ceph, *fence, pool, &Contents::Point { of: fence.server, point: *point })?;
             }
-            EngineRequest::Start(fence @ Fence { vps, .. }, definition) => {
-                if self.is_shutting_down || self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
+            EngineRequest::Start(fence @ Fence { server, .. }, definition) => {
+                if self.is_shutting_down || self.leases.get(server).is_some_and(|(end, _)| *end <= now) {
                     return Err(problem(ProblemCode::Fenced));
                 }
                 let pool = &definition.pool;
                 if pool == SHARED {
                     self.attach(ceph, *fence, false)?;
                 }
-                let volume = self.store(ceph, pool, *vps)?.volume(*vps, pool).ok_or_else(missing)?;
+                let volume = self.store(ceph, pool, *server)?.volume(*server, pool).ok_or_else(missing)?;
                 let mac = definition.card.as_ref().map(|card| card.mac);
-                if !self.guests.contains_key(vps) {
-                    self.definitions.insert(*vps, definition.clone());
+                if !self.guests.contains_key(server) {
+                    self.definitions.insert(*server, definition.clone());
                     self.record_use(*fence, pool);
-                    self.caches.insert(*vps, (pool.clone(), volume.writes));
+                    self.caches.insert(*server, (pool.clone(), volume.writes));
                 }
-                let mac = *self.guests.entry(*vps).or_insert(mac);
+                let mac = *self.guests.entry(*server).or_insert(mac);
                 if self.misreports_starts {
                     return Err(problem(ProblemCode::EngineFailed));
                 }
-                return started(vps, mac);
+                return started(server, mac);
             }
-            EngineRequest::Reconfigure(Fence { vps, .. }, new) => {
+            EngineRequest::Reconfigure(Fence { server, .. }, new) => {
                 // A machine keeps its cards until its next start.
-                self.definitions.entry(*vps).and_modify(|own| match own.engine {
+                self.definitions.entry(*server).and_modify(|own| match own.engine {
                     EngineKind::Lxc => *own = new.clone(),
                     EngineKind::Qemu => own.options.clone_from(&new.options),
                 });
-                return started(vps, *self.guests.get(vps).ok_or_else(missing)?);
+                return started(server, *self.guests.get(server).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(fence, _) => {
-                self.find(ceph, fence.vps)?.ok_or_else(missing)?;
+                self.find(ceph, fence.server)?.ok_or_else(missing)?;
                 return Ok(EngineResponse::TestBooted { answers_sip: true });
             }
             EngineRequest::Stop(fence, grace_seconds) => {
                 self.record_found_volume(*fence);
                 let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
-                return Ok(EngineResponse::Stopped(self.guests.remove(&fence.vps).map(|_| stop)));
+                return Ok(EngineResponse::Stopped(self.guests.remove(&fence.server).map(|_| stop)));
             }
-            EngineRequest::SetMac(Fence { vps, .. }, mac) => {
-                *self.guests.get_mut(vps).ok_or_else(missing)? = Some(*mac);
-                return started(vps, Some(*mac));
+            EngineRequest::SetMac(Fence { server, .. }, mac) => {
+                *self.guests.get_mut(server).ok_or_else(missing)? = Some(*mac);
+                return started(server, Some(*mac));
             }
-            EngineRequest::Wipe(Fence { vps, .. }) => {
-                self.wipe(ceph, *vps)?;
-                self.forget_ended_lease(*vps, now);
+            EngineRequest::Wipe(Fence { server, .. }) => {
+                self.wipe(ceph, *server)?;
+                self.forget_ended_lease(*server, now);
             }
-            EngineRequest::Snapshot(Fence { vps, .. }, point) => {
-                self.snapshot(ceph, *vps, *point)?;
+            EngineRequest::Snapshot(Fence { server, .. }, point) => {
+                self.snapshot(ceph, *server, *point)?;
             }
-            EngineRequest::IsUnchanged(Fence { vps, .. }, point, _) => {
-                let (pool, writes) = self.find(ceph, *vps)?.ok_or_else(missing)?;
-                let held = self.view(ceph, &pool).snapshot(&pool, *vps, *point);
+            EngineRequest::IsUnchanged(Fence { server, .. }, point, _) => {
+                let (pool, writes) = self.find(ceph, *server)?.ok_or_else(missing)?;
+                let held = self.view(ceph, &pool).snapshot(&pool, *server, *point);
                 return Ok(EngineResponse::Unchanged(held == Ok(writes)));
             }
-            EngineRequest::DropSnapshot { vps, pool, point } => {
-                self.drop_snapshot(ceph, (pool.clone(), *vps, *point))?
+            EngineRequest::DropSnapshot { server, pool, point } => {
+                self.drop_snapshot(ceph, (pool.clone(), *server, *point))?
             }
         }
         Ok(EngineResponse::Done)
     }
 
-    fn forget_ended_lease(&mut self, vps: VpsId, now: Duration) {
-        self.leases.retain(|leased, (end, _)| *leased != vps || now < *end);
+    fn forget_ended_lease(&mut self, server: ServerId, now: Duration) {
+        self.leases.retain(|leased, (end, _)| *leased != server || now < *end);
         self.gates.retain(|fenced, _| self.leases.contains_key(fenced));
     }
 
     /// Pauses a machine for its target. Returns its writes.
     pub(super) fn hand_over(&mut self, ceph: &mut Ceph, fence: Fence) -> Result<u64, Problem> {
         self.admit(fence)?;
-        let (_, writes) = self.find(ceph, fence.vps)?.ok_or_else(|| problem(ProblemCode::Missing))?;
-        self.guests.remove(&fence.vps).ok_or_else(|| problem(ProblemCode::Invalid))?;
-        self.handed_over.insert(fence.vps, fence.epoch);
+        let (_, writes) = self.find(ceph, fence.server)?.ok_or_else(|| problem(ProblemCode::Missing))?;
+        self.guests.remove(&fence.server).ok_or_else(|| problem(ProblemCode::Invalid))?;
+        self.handed_over.insert(fence.server, fence.epoch);
         Ok(writes)
     }
 
@@ -486,14 +486,14 @@ impl Engine {
         self.admit(fence)?;
         if definition.pool == SHARED {
             ceph.check(self.host, fence)?;
-            ceph.clients.insert((fence.vps, self.host, Client::Arrival));
+            ceph.clients.insert((fence.server, self.host, Client::Arrival));
         } else {
             self.fill_volume(ceph, fence, &definition.pool, writes)?;
         }
-        self.caches.insert(fence.vps, (definition.pool.clone(), writes));
-        self.guests.insert(fence.vps, definition.card.as_ref().map(|card| card.mac));
-        self.arrived.insert(fence.vps, fence.epoch);
-        self.definitions.insert(fence.vps, definition.clone());
+        self.caches.insert(fence.server, (definition.pool.clone(), writes));
+        self.guests.insert(fence.server, definition.card.as_ref().map(|card| card.mac));
+        self.arrived.insert(fence.server, fence.epoch);
+        self.definitions.insert(fence.server, definition.clone());
         Ok(())
     }
 }

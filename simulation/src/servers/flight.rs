@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
 use log_format::event::{CommandRun, Limiter, Output, Problem, ProblemCode, Rate, ServiceBeforeUpdate, Step, Transfer};
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
@@ -106,8 +106,8 @@ impl Site {
         let planned = &flight.planned.clone();
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
-            Action::AwaitIdle(vps) => {
-                (flight.has_begun && !self.calls.contains(vps)).then(|| planned.report_step(Ok(Output::Done)))
+            Action::AwaitIdle(server) => {
+                (flight.has_begun && !self.calls.contains(server)).then(|| planned.report_step(Ok(Output::Done)))
             }
             _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
             _ if self.has_faults && self.prng.chance(10) => {
@@ -176,7 +176,7 @@ impl Site {
         let runs = self
             .engines
             .get(&host)
-            .is_some_and(|engine| job.vps().is_some_and(|vps| engine.guests.contains_key(&vps)));
+            .is_some_and(|engine| job.server().is_some_and(|server| engine.guests.contains_key(&server)));
         let is_command = matches!(flight.planned.action, Action::RunCommand(_));
         if !runs || (is_command && !flight.has_begun && self.commands.insert(id, host).is_some()) {
             return failed;
@@ -200,18 +200,18 @@ impl Site {
     /// How long a transfer takes that sends its server whole.
     fn time_to_send(&self, host: HostId, action: &Action) -> Option<Duration> {
         let Action::Transfer(sent) = action else { return None };
-        let bytes = self.sizes.get(&sent.fence.vps).copied().unwrap_or(NEW_SERVER_BYTES);
+        let bytes = self.sizes.get(&sent.fence.server).copied().unwrap_or(NEW_SERVER_BYTES);
         let ends = [(host, sent.from_pool.as_str()), (sent.to_host, &sent.to_pool)];
-        (!self.have_common_snapshot(sent.fence.vps, ends))
+        (!self.have_common_snapshot(sent.fence.server, ends))
             .then(|| Duration::from_secs(bytes / LINK_BYTES_A_SECOND))
     }
 
     /// Whether two pools, each with its host, hold the same snapshot of a server.
-    pub(super) fn have_common_snapshot(&self, vps: VpsId, ends: [(HostId, &str); 2]) -> bool {
+    pub(super) fn have_common_snapshot(&self, server: ServerId, ends: [(HostId, &str); 2]) -> bool {
         let [one, other] = ends.map(|(host, pool)| {
             let stores = self.engines.get(&host).map(|engine| engine.view(&self.ceph, pool));
             let keys = stores.into_iter().flat_map(|store| store.snapshots.keys());
-            BTreeSet::from_iter(keys.filter(|key| key.0 == pool && key.1 == vps).map(|key| key.2))
+            BTreeSet::from_iter(keys.filter(|key| key.0 == pool && key.1 == server).map(|key| key.2))
         });
         !one.is_disjoint(&other)
     }
@@ -303,7 +303,7 @@ impl Site {
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
-        Some(expected_transfer(state, host, (sent.job, sent.fence.vps)).is_some_and(|wanted| wanted == *sent))
+        Some(expected_transfer(state, host, (sent.job, sent.fence.server)).is_some_and(|wanted| wanted == *sent))
     }
 
     fn snapshot(
@@ -324,17 +324,17 @@ impl Site {
         flight: &Flight,
     ) -> Result<Option<Output>, Problem> {
         let missing = || problem(ProblemCode::Missing);
-        let key = |pool: &String| (pool.clone(), sent.fence.vps, sent.point);
+        let key = |pool: &String| (pool.clone(), sent.fence.server, sent.point);
         let source = self.engines.get_mut(&host).ok_or_else(missing)?;
         source.admit(sent.fence)?;
         let writes = *source
-            .store(&mut self.ceph, &sent.from_pool, sent.fence.vps)?
+            .store(&mut self.ceph, &sent.from_pool, sent.fence.server)?
             .snapshots
             .get(&key(&sent.from_pool))
             .ok_or_else(missing)?;
         let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
         target.admit_stream(sent.fence)?;
-        let target = target.store(&mut self.ceph, &sent.to_pool, sent.fence.vps)?;
+        let target = target.store(&mut self.ceph, &sent.to_pool, sent.fence.server)?;
         if sent.is_return && !flight.has_begun {
             target.dropped.remove(&key);
         }

@@ -8,8 +8,8 @@ use log_format::event::{
     BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, PoolRef, SnapshotPurpose,
     Source, Step,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
-use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewVps, NicRequest};
+use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
+use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewServer, NicRequest};
 use projections::plan::servers::ActionKey;
 
 use super::engine::{POOL, SHARED};
@@ -162,7 +162,7 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
     plain.settle()?;
     let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
     let commands = [
-        ComputeCommand::Create(users::new_vps("pbx"), Vec::new(), None),
+        ComputeCommand::Create(users::new_server("pbx"), Vec::new(), None),
         ComputeCommand::AddDataset(users::dataset(VAULT)),
         users::replication(geo, true, FailoverMode::Automatic, Some(60)),
         ComputeCommand::add_schedule(users::schedule(
@@ -209,11 +209,11 @@ pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -
 }
 
 fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
-    let vps = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
+    let server = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
     let backup = plain.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| absent("the backup"))?.id;
     let takeover = |is_forced| ComputeCommand::Takeover {
-        vps,
+        server,
         to: STANDBY,
         point: None,
         is_forced,
@@ -222,10 +222,10 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
     let (name, card) = ("new".to_owned(), NicRequest::default());
     let command = match kind {
         Kind::Pool => users::pool(HOME),
-        Kind::Create => ComputeCommand::Create(users::new_vps(&name), Vec::new(), None),
+        Kind::Create => ComputeCommand::Create(users::new_server(&name), Vec::new(), None),
         Kind::Clone => ComputeCommand::Clone(NewClone {
             with_trunks: false,
-            original: vps,
+            original: server,
             name,
             card,
             replicate: None,
@@ -235,16 +235,16 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
         Kind::Restore => {
             ComputeCommand::Restore { with_trunks: false, point, name: Some(name), card: Some(card) }
         }
-        Kind::Delete => ComputeCommand::Delete(vps),
+        Kind::Delete => ComputeCommand::Delete(server),
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
         Kind::Backup => ComputeCommand::Run("backup".to_owned()),
-        Kind::Move => ComputeCommand::Move(vps, Some(VAULT)),
+        Kind::Move => ComputeCommand::Move(server, Some(VAULT)),
         Kind::LiveMove => ComputeCommand::MoveLive(machine(plain)?, VAULT),
         Kind::LiveMoveBack => ComputeCommand::MoveLive(moved_machine(plain)?, HOME),
         Kind::Failback => {
             submit(plain, takeover(false))?;
             until(plain, |plain| plain.state().open_jobs().next().is_none().then_some(()))?;
-            ComputeCommand::Move(vps, None)
+            ComputeCommand::Move(server, None)
         }
         Kind::Takeover => takeover(false),
         Kind::TakeoverAfterLease => {
@@ -261,23 +261,23 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
             plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(40));
             users::replication(schedule, false, FailoverMode::Automatic, None)
         }
-        Kind::RestartWhenIdle => ComputeCommand::WhenIdle(vps, IdleWork::Restart, 600),
-        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost(vps, STANDBY),
-        Kind::Snapshot => ComputeCommand::Snapshot(vps, name),
-        Kind::Restart => ComputeCommand::Restart(vps),
+        Kind::RestartWhenIdle => ComputeCommand::WhenIdle(server, IdleWork::Restart, 600),
+        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost(server, STANDBY),
+        Kind::Snapshot => ComputeCommand::Snapshot(server, name),
+        Kind::Restart => ComputeCommand::Restart(server),
         Kind::Rollback => {
-            submit(plain, ComputeCommand::Snapshot(vps, name.clone()))?;
-            ComputeCommand::Rollback(until(plain, |plain| Some(plain.state().labelled(vps, &name)?.id))?)
+            submit(plain, ComputeCommand::Snapshot(server, name.clone()))?;
+            ComputeCommand::Rollback(until(plain, |plain| Some(plain.state().labelled(server, &name)?.id))?)
         }
-        Kind::ChangePool => ComputeCommand::MoveToPool(vps, other_pool(plain), None),
-        Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, vps)?),
+        Kind::ChangePool => ComputeCommand::MoveToPool(server, other_pool(plain), None),
+        Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, server)?),
     };
     submit(plain, command)?;
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
 }
 
 fn is_in_shared_pool(plain: &PlainCluster) -> bool {
-    plain.state().servers().any(|vps| vps.place.pool == SHARED)
+    plain.state().servers().any(|server| server.place.pool == SHARED)
 }
 
 fn other_pool(plain: &PlainCluster) -> PoolRef {
@@ -285,26 +285,26 @@ fn other_pool(plain: &PlainCluster) -> PoolRef {
 }
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
-fn machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
+fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
     plain.site.engines.values_mut().for_each(|engine| engine.has_machines = true);
     let has_pool =
         |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| 1 < known.capabilities.pools.len());
     until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
     let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
-    let new = NewVps::named("machine", Source::Image("/disk".to_owned()));
+    let new = NewServer::named("machine", Source::Image("/disk".to_owned()));
     submit(
         plain,
         ComputeCommand::Create(
-            NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, pool, ..new },
+            NewServer { engine: Some(EngineKind::Qemu), may_emulate: true, pool, ..new },
             Vec::new(),
             None,
         ),
     )?;
     plain.settle()?;
-    plain.state().named("machine").map(|vps| vps.id).ok_or_else(|| absent("the machine"))
+    plain.state().named("machine").map(|server| server.id).ok_or_else(|| absent("the machine"))
 }
 
-fn moved_machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
+fn moved_machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
     let id = machine(plain)?;
     for command in [ComputeCommand::MoveLive(id, VAULT), ComputeCommand::Run("geo".to_owned())] {
         submit(plain, command)?;
@@ -314,13 +314,13 @@ fn moved_machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
 }
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.
-fn replica_without_base(plain: &mut PlainCluster, vps: VpsId) -> Result<RecoveryPointId, Violation> {
+fn replica_without_base(plain: &mut PlainCluster, server: ServerId) -> Result<RecoveryPointId, Violation> {
     submit(plain, ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
     for _ in 0..2 {
         submit(plain, ComputeCommand::Run("geo".to_owned()))?;
         plain.settle()?;
     }
-    let oldest = plain.state().points_of(vps).iter().find(|point| point.place.host == STANDBY);
+    let oldest = plain.state().points_of(server).iter().find(|point| point.place.host == STANDBY);
     oldest.map(|point| point.id).ok_or_else(|| absent("the recovery point"))
 }
 

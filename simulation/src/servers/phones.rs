@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::fencing::agent::{AgentAction, Frame, LocalServer, NoticeKind};
 use engine_protocol::fencing::{LeaseGate, REQUESTS_PAUSE, SipTarget};
 use log_format::event::Mac;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use super::Site;
 use super::engine::Engine;
@@ -91,7 +91,7 @@ fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
 impl Engine {
     /// The phones of each server send it a request through the router.
     fn take_calls(&mut self, is_answered: bool, now: Duration) {
-        let running = self.gates.iter_mut().filter(|(vps, _)| self.guests.contains_key(vps));
+        let running = self.gates.iter_mut().filter(|(server, _)| self.guests.contains_key(server));
         for (_, (_, gate)) in running.filter(|(_, (_, gate))| gate.is_open(now)) {
             gate.renewed_at = now;
             note_request(gate, is_answered, now);
@@ -99,18 +99,18 @@ impl Engine {
     }
 
     pub(super) fn has_server_on_network(&self, now: Duration) -> bool {
-        self.definitions.iter().any(|(vps, own)| own.card.is_some() && self.is_plugged_in(*vps, now))
+        self.definitions.iter().any(|(server, own)| own.card.is_some() && self.is_plugged_in(*server, now))
     }
 
-    fn is_mute(&self, vps: VpsId) -> bool {
-        self.gates.get(&vps).is_some_and(|(_, gate)| gate.is_mute())
+    fn is_mute(&self, server: ServerId) -> bool {
+        self.gates.get(&server).is_some_and(|(_, gate)| gate.is_mute())
     }
 
     fn held(&self) -> Vec<LocalServer> {
-        let running = self.gates.iter().filter(|(vps, _)| self.guests.contains_key(vps));
+        let running = self.gates.iter().filter(|(server, _)| self.guests.contains_key(server));
         running
-            .map(|(vps, (fence, gate))| LocalServer {
-                vps: *vps,
+            .map(|(server, (fence, gate))| LocalServer {
+                server: *server,
                 network: fence.network.clone(),
                 address: fence.address,
                 gate: *gate,
@@ -128,16 +128,16 @@ impl Engine {
     /// What the kernel and the guests do with a frame. Returns their answer.
     fn pass_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
         if let Frame::NoticeKind(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
-            for (vps, epoch) in servers.iter().filter(|(vps, _)| self.guests.contains_key(vps)) {
-                let claimed = self.gates.get_mut(vps).filter(|(_, gate)| gate.epoch < *epoch);
+            for (server, epoch) in servers.iter().filter(|(server, _)| self.guests.contains_key(server)) {
+                let claimed = self.gates.get_mut(server).filter(|(_, gate)| gate.epoch < *epoch);
                 claimed.into_iter().for_each(|(_, gate)| gate.claimed_at = now);
             }
         }
         let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else { return None };
-        let mut cards = self.definitions.iter().filter_map(|(vps, own)| Some((*vps, own.card.as_ref()?)));
-        let (vps, card) =
-            cards.find(|(vps, card)| card.address.addr() == *address && self.is_plugged_in(*vps, now))?;
-        let is_dropped = matches!(frame, Frame::WhoServes(..)) && self.is_mute(vps);
+        let mut cards = self.definitions.iter().filter_map(|(server, own)| Some((*server, own.card.as_ref()?)));
+        let (server, card) =
+            cards.find(|(server, card)| card.address.addr() == *address && self.is_plugged_in(*server, now))?;
+        let is_dropped = matches!(frame, Frame::WhoServes(..)) && self.is_mute(server);
         (!is_dropped).then_some(Frame::Has(*address, card.mac))
     }
 }
@@ -160,11 +160,11 @@ impl Site {
             let Some((host, act)) = acts.pop_front() else { return };
             let gates = self.engines.get_mut(&host).map(|engine| &mut engine.gates);
             match (act, gates) {
-                (AgentAction::Renew(vps, at), Some(gates)) => {
-                    gates.entry(vps).and_modify(|(_, gate)| gate.renewed_at = gate.renewed_at.max(at));
+                (AgentAction::Renew(server, at), Some(gates)) => {
+                    gates.entry(server).and_modify(|(_, gate)| gate.renewed_at = gate.renewed_at.max(at));
                 }
-                (AgentAction::Confirm(vps, epoch), Some(gates)) => {
-                    gates.entry(vps).and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
+                (AgentAction::Confirm(server, epoch), Some(gates)) => {
+                    gates.entry(server).and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
                 }
                 (AgentAction::Send(network, frame), _) => acts.extend(self.deliver(host, &network, &frame, now)),
                 (AgentAction::AskSip(target), _) => self.ask_by_sip(host, &target, now),
@@ -194,15 +194,15 @@ impl Site {
         let is_reached =
             self.phones.joins(from, target.holder) && !self.phones.has(target.holder, PathFault::Filtered);
         let holder = self.engines.get_mut(&target.holder);
-        let Some(holder) = holder.filter(|own| is_reached && own.is_plugged_in(target.vps, now)) else {
+        let Some(holder) = holder.filter(|own| is_reached && own.is_plugged_in(target.server, now)) else {
             return;
         };
         let is_answered = !self.phones.frozen.contains_key(&target.holder);
-        if let Some((_, gate)) = holder.gates.get_mut(&target.vps) {
+        if let Some((_, gate)) = holder.gates.get_mut(&target.server) {
             note_request(gate, is_answered, now);
         }
         if let Some(standby) = self.engines.get_mut(&from).filter(|_| is_answered) {
-            standby.agent.hear_sip(target.vps, now);
+            standby.agent.hear_sip(target.server, now);
         }
     }
 

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use log_format::event::{
-    LeaseAbsence, Capacity, Destination, FailoverMode, LeasePolicy, Output, Schedule, Step, VpsOption,
+    LeaseAbsence, Capacity, Destination, FailoverMode, LeasePolicy, Output, Schedule, Step, ServerOption,
 };
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{ComputeCommand, IdleWork, NewVps, Report, Vps, VpsChange};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{ComputeCommand, IdleWork, NewServer, Report, Server, ServerChange};
 use projections::plan::servers::ActionKey;
 
 use super::matrix::{HOME, STANDBY, VAULT, absent, prepare, submit, until};
@@ -76,7 +76,7 @@ pub fn scenarios() -> Result<usize, Violation> {
 /// A cluster whose server `pbx` runs at `HOME`, and has a recovery point at `STANDBY`.
 struct Fixture {
     plain: PlainCluster,
-    pbx: VpsId,
+    pbx: ServerId,
 }
 
 fn expect(condition: bool, what: &str) -> Checked {
@@ -100,9 +100,9 @@ impl Fixture {
         self.ask(users::replication(daily, false, mode, max_age_seconds))
     }
 
-    fn create(&mut self, name: &str, host: Option<HostId>) -> Result<VpsId, Violation> {
-        self.settle(ComputeCommand::Create(NewVps { host, ..users::new_vps(name) }, Vec::new(), None))?;
-        self.plain.state().named(name).map(|vps| vps.id).ok_or_else(|| absent(name))
+    fn create(&mut self, name: &str, host: Option<HostId>) -> Result<ServerId, Violation> {
+        self.settle(ComputeCommand::Create(NewServer { host, ..users::new_server(name) }, Vec::new(), None))?;
+        self.plain.state().named(name).map(|server| server.id).ok_or_else(|| absent(name))
     }
 
     fn inject(&mut self, host: HostId, disruption: Disruption, seconds: u64) {
@@ -126,10 +126,10 @@ impl Fixture {
 
     /// Asks for a takeover from the newest point at a host. Returns whether it was accepted.
     fn take_over(&mut self, to: HostId) -> Result<bool, Violation> {
-        let (vps, reason) = (self.pbx, String::new());
-        let point = self.plain.state().replicas(self.vps()?).rfind(|point| point.place.host == to);
+        let (server, reason) = (self.pbx, String::new());
+        let point = self.plain.state().replicas(self.server()?).rfind(|point| point.place.host == to);
         let point = point.map(|point| point.id);
-        let takeover = ComputeCommand::Takeover { vps, to, point, is_forced: false, reason };
+        let takeover = ComputeCommand::Takeover { server, to, point, is_forced: false, reason };
         Ok(self.plain.ask(to, takeover)?.is_none())
     }
 
@@ -140,18 +140,18 @@ impl Fixture {
         flight.map(|flight| flight.due = due).ok_or_else(|| absent("the start"))
     }
 
-    fn vps(&self) -> Result<&Vps, Violation> {
-        self.plain.state().vps(self.pbx).ok_or_else(|| absent("the server"))
+    fn server(&self) -> Result<&Server, Violation> {
+        self.plain.state().server(self.pbx).ok_or_else(|| absent("the server"))
     }
 
     fn expect_copies_at(&self, host: HostId) -> Checked {
-        let hosts = Vec::from_iter(self.plain.state().replicas(self.vps()?).map(|point| point.place.host));
+        let hosts = Vec::from_iter(self.plain.state().replicas(self.server()?).map(|point| point.place.host));
         expect(hosts == [host], &format!("the recovery points are at {host}, not at {hosts:?}"))
     }
 }
 
-fn serving_host(plain: &PlainCluster, vps: VpsId) -> Option<HostId> {
-    plain.site.engines.iter().find(|(_, engine)| engine.is_plugged_in(vps, plain.now)).map(|(host, _)| *host)
+fn serving_host(plain: &PlainCluster, server: ServerId) -> Option<HostId> {
+    plain.site.engines.iter().find(|(_, engine)| engine.is_plugged_in(server, plain.now)).map(|(host, _)| *host)
 }
 
 fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checked {
@@ -169,11 +169,11 @@ fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checke
 
 fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> Checked {
     fixture.choose(FailoverMode::Automatic, None)?;
-    let before = fixture.vps()?.condition.clone();
+    let before = fixture.server()?.condition.clone();
     fixture.inject(HOME, Disruption::CutOff, 12);
     fixture.expect_after(11, None)?;
     fixture.expect_after(10, Some(HOME))?;
-    expect(fixture.vps()?.condition == before, "the server has run all the time")
+    expect(fixture.server()?.condition == before, "the server has run all the time")
 }
 
 fn a_dead_engine_service_leads_to_a_failover(fixture: &mut Fixture) -> Checked {
@@ -212,7 +212,7 @@ fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> Checke
     fixture.settle(ComputeCommand::Run("far".to_owned()))?;
     fixture.take_over(STANDBY)?;
     let pbx = fixture.pbx;
-    fixture.until(|plain| plain.state().vps(pbx).is_some_and(|vps| vps.place.host == STANDBY))?;
+    fixture.until(|plain| plain.state().server(pbx).is_some_and(|server| server.place.host == STANDBY))?;
     fixture.inject(STANDBY, Disruption::CutOff, 60);
     fixture.take_over(VAULT)?;
     fixture.expect_after(25, Some(VAULT))
@@ -221,7 +221,7 @@ fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> Checke
 fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) -> Checked {
     fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
     fixture.inject(HOME, Disruption::PowerCut, 1);
-    let change = VpsChange { grace_seconds: Some(30), ..VpsChange::default() };
+    let change = ServerChange { grace_seconds: Some(30), ..ServerChange::default() };
     fixture.settle(ComputeCommand::Change(fixture.pbx, change, Vec::new()))?;
     fixture.pass(5)?;
     fixture.inject(HOME, Disruption::CutOff, 90);
@@ -281,7 +281,7 @@ fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> Checke
     fixture.expect_after(40, Some(HOME))?;
     expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")?;
     fixture.pass(30)?;
-    expect(fixture.vps()?.waived_at.is_none(), "the server has its lease again")
+    expect(fixture.server()?.waived_at.is_none(), "the server has its lease again")
 }
 
 fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> Checked {
@@ -357,16 +357,16 @@ fn an_old_point_needs_a_person(fixture: &mut Fixture) -> Checked {
 fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     let other = fixture.create("other", Some(HOME))?;
     let (first, last) = (fixture.pbx.max(other), fixture.pbx.min(other));
-    fixture.ask(ComputeCommand::Change(first, VpsChange::default(), vec![VpsOption::Priority(5)]))?;
+    fixture.ask(ComputeCommand::Change(first, ServerChange::default(), vec![ServerOption::Priority(5)]))?;
     fixture.ask(ComputeCommand::SetOverbooking(100))?;
-    let memory_bytes = fixture.vps()?.profile.memory_bytes;
+    let memory_bytes = fixture.server()?.profile.memory_bytes;
     let capacity = Capacity { memory_bytes, processors: 1, pools: Vec::new(), taken_macs: Vec::new() };
     fixture.plain.ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
     fixture.choose(FailoverMode::Automatic, None)?;
     fixture.settle(ComputeCommand::Run("geo".to_owned()))?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.pass(40)?;
-    let hosts = [first, last].map(|vps| serving_host(&fixture.plain, vps));
+    let hosts = [first, last].map(|server| serving_host(&fixture.plain, server));
     expect(hosts == [Some(STANDBY), None], "only the server with the priority has failed over")
 }
 
@@ -463,13 +463,13 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut F
 
 fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(fixture: &mut Fixture) -> Checked {
     fixture.arm()?;
-    let before = fixture.vps()?.condition.clone();
+    let before = fixture.server()?.condition.clone();
     for seconds in 1..=10 {
         fixture.inject(HOME, Disruption::Unplugged, seconds);
         fixture.expect_after(seconds + 4, Some(HOME))?;
         fixture.expect_to_stay(10)?;
     }
-    expect(fixture.vps()?.condition == before, "the server has run all the time")?;
+    expect(fixture.server()?.condition == before, "the server has run all the time")?;
     fixture.inject(HOME, Disruption::Unplugged, 30);
     fixture.expect_after(18, Some(STANDBY))
 }
@@ -484,9 +484,9 @@ fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -
 
 fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     fixture.choose(FailoverMode::Automatic, None)?;
-    let (pbx, before) = (fixture.pbx, fixture.vps()?.condition.clone());
+    let (pbx, before) = (fixture.pbx, fixture.server()?.condition.clone());
     let has_begun =
-        |plain: &PlainCluster| plain.state().open_jobs().any(|job| job.vps() == Some(pbx) && job.is_failover());
+        |plain: &PlainCluster| plain.state().open_jobs().any(|job| job.server() == Some(pbx) && job.is_failover());
     for _ in 0..30 {
         if !has_begun(&fixture.plain) {
             fixture.inject(HOME, Disruption::Service, 2);
@@ -495,7 +495,7 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     }
     expect(has_begun(&fixture.plain), "a failover begins")?;
     fixture.expect_after(20, Some(HOME))?;
-    expect(fixture.vps()?.condition == before, "the server has run all the time")
+    expect(fixture.server()?.condition == before, "the server has run all the time")
 }
 
 fn a_standby_renews_a_lease_and_keeps_its_promise(fixture: &mut Fixture) -> Checked {

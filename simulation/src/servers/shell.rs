@@ -252,8 +252,8 @@ impl Site {
                 engine.startable.clear();
             }
         }
-        let deleted = engine.borrowed.iter().filter(|own| at.compute.vps(own.fence.vps).is_none());
-        deleted.for_each(|own| _ = engine.guests.remove(&own.fence.vps));
+        let deleted = engine.borrowed.iter().filter(|own| at.compute.server(own.fence.server).is_none());
+        deleted.for_each(|own| _ = engine.guests.remove(&own.fence.server));
         let ran =
             Vec::from_iter(engine.borrowed.iter().filter_map(|own| alone::report(at.compute, *host, own)));
         for report in watch.reports(at.compute, &orders, &found, at.now).into_iter().chain(ran) {
@@ -278,8 +278,8 @@ impl Site {
         match effect {
             Effect::Observe => reconciler.observed(*at, engine.running().as_deref(), effects),
             Effect::Run(planned) => {
-                let vps = planned.uses_volume_of().and_then(|id| at.compute.vps(id));
-                if let Some(lost) = vps.and_then(|vps| engine.lost_snapshots(at.compute, vps)) {
+                let server = planned.uses_volume_of().and_then(|id| at.compute.server(id));
+                if let Some(lost) = server.and_then(|server| engine.lost_snapshots(at.compute, server)) {
                     self.report(*host, lost);
                 }
                 shell.flights.insert(planned.name.clone(), self.launch(*host, *planned, at.now));

@@ -27,5 +27,5 @@ pub(super) fn before_step(compute: &Compute, ended: &Report) -> Option<Report> {
         return None;
     };
     let call = TestCall { fault: (!works).then_some(TestCallFault::NoAudio), ..TestCall::default() };
-    Some(Report::TestCall { vps: compute.job(job)?.vps()?, occasion, job: Some(job), call })
+    Some(Report::TestCall { server: compute.job(job)?.server()?, occasion, job: Some(job), call })
 }

@@ -4,12 +4,12 @@
 use log_format::event::{
     BackupExclusion, BackupTarget, CephPool, ReplicationInterval, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
     OtherServers, OwnFailover, PoolRef, PoolSite, Retention, Schedule, Sealed, Selection, Source, StoreKind,
-    VpsNetwork, VpsOption,
+    ServerNetwork, ServerOption,
 };
 use log_format::ids::HostId;
 use projections::decide::{
-    Compute, ComputeCommand, DefaultsChange, IdleWork, NewClone, NewVps, NicRequest, SYSTEM,
-    ScheduleDefinition, Vps, VpsChange,
+    Compute, ComputeCommand, DefaultsChange, IdleWork, NewClone, NewServer, NicRequest, SYSTEM,
+    ScheduleDefinition, Server, ServerChange,
 };
 
 use super::engine::{POOL, SHARED, TEMPLATE};
@@ -23,7 +23,7 @@ pub(super) const DATASET: &str = "vault";
 pub(super) const GATEWAY: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 0, 1));
 
 pub(super) fn network() -> Option<ComputeCommand> {
-    Some(ComputeCommand::add_plain_network(VpsNetwork {
+    Some(ComputeCommand::add_plain_network(ServerNetwork {
         name: "lan".to_owned(),
         partition: SYSTEM.to_owned(),
         range: "10.1.0.0/28".parse().ok()?,
@@ -89,22 +89,22 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
 }
 
 /// One of a server's own settings for its safety.
-pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<VpsOption> {
+pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
     let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.servers()))?.id]);
     let options = [
-        VpsOption::CopyEvery(ReplicationInterval::Minutes(1)),
-        VpsOption::CopyEvery(ReplicationInterval::Minutes(1)),
-        VpsOption::CopyEvery(*prng.pick(&[ReplicationInterval::Off, ReplicationInterval::Default])?),
-        VpsOption::Failover(*prng.pick(&OwnFailover::ALL)?),
-        VpsOption::Backup(BackupTarget::Dataset(DATASET.to_owned())),
-        VpsOption::ApartFrom(other.clone()),
-        VpsOption::TogetherWith(other),
+        ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
+        ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
+        ServerOption::CopyEvery(*prng.pick(&[ReplicationInterval::Off, ReplicationInterval::Default])?),
+        ServerOption::Failover(*prng.pick(&OwnFailover::ALL)?),
+        ServerOption::Backup(BackupTarget::Dataset(DATASET.to_owned())),
+        ServerOption::ApartFrom(other.clone()),
+        ServerOption::TogetherWith(other),
     ];
     prng.pick(&options).cloned()
 }
 
-pub(super) fn new_vps(name: &str) -> NewVps {
-    NewVps { grace_seconds: Some(2), ..NewVps::named(name, Source::Template(TEMPLATE.to_owned())) }
+pub(super) fn new_server(name: &str) -> NewServer {
+    NewServer { grace_seconds: Some(2), ..NewServer::named(name, Source::Template(TEMPLATE.to_owned())) }
 }
 
 pub(super) fn shared_pool(host: HostId) -> ComputeCommand {
@@ -128,8 +128,8 @@ pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<
     let job = format!("to-{host}");
     match (state.networks().next(), state.servers().next(), state.plan(&job)) {
         (None, ..) => network(),
-        (_, None, _) => Some(ComputeCommand::Create(new_vps(&name(prng)), Vec::new(), None)),
-        (_, Some(vps), _) if !vps.is_on => Some(ComputeCommand::Start(vps.id)),
+        (_, None, _) => Some(ComputeCommand::Create(new_server(&name(prng)), Vec::new(), None)),
+        (_, Some(server), _) if !server.is_on => Some(ComputeCommand::Start(server.id)),
         (.., Some(_)) => Some(ComputeCommand::Run(job)),
         (.., None) => {
             let schedule = Schedule { is_enabled: true, ..schedule(&job, Destination::Host(host, 1)) };
@@ -144,11 +144,11 @@ pub(super) fn rescue(
     state: &Compute,
     is_away: impl Fn(HostId) -> bool,
 ) -> Option<ComputeCommand> {
-    let mut lost = state.servers().filter(|vps| is_away(vps.place.host));
-    let point = lost.find_map(|vps| state.replicas(vps).rfind(|point| !is_away(point.place.host)))?;
-    let (vps, to, is_forced) = (point.vps, point.place.host, prng.chance(30));
+    let mut lost = state.servers().filter(|server| is_away(server.place.host));
+    let point = lost.find_map(|server| state.replicas(server).rfind(|point| !is_away(point.place.host)))?;
+    let (server, to, is_forced) = (point.server, point.place.host, prng.chance(30));
     prng.chance(300).then(|| ComputeCommand::Takeover {
-        vps,
+        server,
         to,
         point: None,
         is_forced,
@@ -165,7 +165,7 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     }
     if servers.is_empty() || (has_room && prng.chance(50)) {
         return Some(ComputeCommand::Create(
-            NewVps { card: card(prng), ..new_vps(&name(prng)) },
+            NewServer { card: card(prng), ..new_server(&name(prng)) },
             Vec::new(),
             None,
         ));
@@ -203,59 +203,59 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         16 => ComputeCommand::Drain(host, 20),
         18 => ComputeCommand::SetDefaults(defaults(prng, state)),
         19..=20 => {
-            let vps = prng.pick(&servers)?.id;
-            ComputeCommand::Change(vps, VpsChange::default(), vec![safety(prng, state)?])
+            let server = prng.pick(&servers)?.id;
+            ComputeCommand::Change(server, ServerChange::default(), vec![safety(prng, state)?])
         }
         _ => {
-            let vps = *prng.pick(&servers)?;
-            about(prng, state, vps, host)?
+            let server = *prng.pick(&servers)?;
+            about(prng, state, server, host)?
         }
     })
 }
 
-fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<ComputeCommand> {
+fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Option<ComputeCommand> {
     let replica =
-        prng.pick(&state.replicas(vps).collect::<Vec<_>>()).map(|point| (point.place.host, point.id));
+        prng.pick(&state.replicas(server).collect::<Vec<_>>()).map(|point| (point.place.host, point.id));
     Some(match prng.below(24) {
-        0..=2 => ComputeCommand::Start(vps.id),
-        3 => ComputeCommand::Stop(vps.id, None),
-        4 => ComputeCommand::Delete(vps.id),
+        0..=2 => ComputeCommand::Start(server.id),
+        3 => ComputeCommand::Stop(server.id, None),
+        4 => ComputeCommand::Delete(server.id),
         5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone(NewClone {
             with_trunks: false,
-            original: vps.id,
+            original: server.id,
             name: name(prng),
             card: card(prng),
             replicate: None,
             exclusion: BackupExclusion::Next,
             is_on: true,
         }),
-        8 => readdress(prng, state, vps)?,
+        8 => readdress(prng, state, server)?,
         5..=7 => {
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();
-            let change = VpsChange {
+            let change = ServerChange {
                 mac: card(prng).mac,
                 is_live: prng.chance(500),
                 grace_seconds,
-                ..VpsChange::default()
+                ..ServerChange::default()
             };
-            ComputeCommand::Change(vps.id, change, Vec::new())
+            ComputeCommand::Change(server.id, change, Vec::new())
         }
-        9..=10 => ComputeCommand::Move(vps.id, Some(host)),
+        9..=10 => ComputeCommand::Move(server.id, Some(host)),
         11 => {
             let works =
                 [IdleWork::Move(Some(host)), IdleWork::Move(None), IdleWork::Restart, IdleWork::Stop(None)];
-            ComputeCommand::WhenIdle(vps.id, *prng.pick(&works)?, 20)
+            ComputeCommand::WhenIdle(server.id, *prng.pick(&works)?, 20)
         }
-        12 => ComputeCommand::Move(vps.id, None),
-        13 => ComputeCommand::RestoreTestOnHost(vps.id, replica?.0),
-        14 if prng.chance(500) => ComputeCommand::Restart(vps.id),
-        14 => ComputeCommand::Snapshot(vps.id, name(prng)),
-        15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(vps.id))?.id),
+        12 => ComputeCommand::Move(server.id, None),
+        13 => ComputeCommand::RestoreTestOnHost(server.id, replica?.0),
+        14 if prng.chance(500) => ComputeCommand::Restart(server.id),
+        14 => ComputeCommand::Snapshot(server.id, name(prng)),
+        15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(server.id))?.id),
         _ => {
             let (to, point) = replica?;
             let point = prng.chance(300).then_some(point);
             ComputeCommand::Takeover {
-                vps: vps.id,
+                server: server.id,
                 to,
                 point,
                 is_forced: prng.chance(200),
@@ -266,11 +266,11 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
 }
 
 /// Adds, changes or removes an address. The second network has another bridge, and so needs a card.
-fn readdress(prng: &mut Prng, state: &Compute, vps: &Vps) -> Option<ComputeCommand> {
+fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<ComputeCommand> {
     let (name, bridge) = ("wan".to_owned(), "br1".to_owned());
     if state.network(&name).is_none() {
         let (range, gateway) = ("2001:db8::/125".parse().ok()?, "2001:db8::1".parse().ok()?);
-        let network = VpsNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
+        let network = ServerNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
         return Some(ComputeCommand::add_plain_network(network));
     }
     let request = if prng.chance(500) {
@@ -278,11 +278,11 @@ fn readdress(prng: &mut Prng, state: &Compute, vps: &Vps) -> Option<ComputeComma
     } else {
         card(prng)
     };
-    let own = prng.pick(&vps.profile.addresses().collect::<Vec<_>>()).map(|own| own.address);
+    let own = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|own| own.address);
     Some(match (own, prng.below(4)) {
-        (Some(own), 0) => ComputeCommand::RemoveAddress(vps.id, own),
-        (Some(own), 1) => ComputeCommand::ChangeAddress(vps.id, own, request),
-        _ => ComputeCommand::AddAddress(vps.id, request),
+        (Some(own), 0) => ComputeCommand::RemoveAddress(server.id, own),
+        (Some(own), 1) => ComputeCommand::ChangeAddress(server.id, own, request),
+        _ => ComputeCommand::AddAddress(server.id, request),
     })
 }
 

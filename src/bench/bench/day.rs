@@ -17,7 +17,7 @@ use log_format::time::Timestamp;
 use projections::decide::chapters::{self, ChapterLimits, LogStats};
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING, Model,
-    NewVps, Report, RoutineResult, decide,
+    NewServer, Report, RoutineResult, decide,
 };
 use serde::Serialize;
 use sha2::{Digest, Sha256};
@@ -196,15 +196,15 @@ impl Cluster {
             self.submit(FIRST, id, CommandBody::account(PartitionCreated { partition }))?;
         }
         for number in 0..servers {
-            let mut new = NewVps::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
+            let mut new = NewServer::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
             new.partition = number.checked_rem(customers).map(customer);
             self.ask(ComputeCommand::CreateAnywhere(new, Vec::new(), None))?;
             self.do_tasks()?;
         }
-        for (vps, turn, host) in
-            Vec::from_iter(self.state().servers().map(|vps| (vps.id, vps.generation, vps.place.host)))
+        for (server, turn, host) in
+            Vec::from_iter(self.state().servers().map(|server| (server.id, server.generation, server.place.host)))
         {
-            self.report(host, Report::Condition { vps, generation: turn, condition: Condition::Running(None) })?;
+            self.report(host, Report::Condition { server, generation: turn, condition: Condition::Running(None) })?;
         }
         // One first copy at a time: the leader then need not search for hosts that are free.
         while self.report(FIRST, Report::Due)? {

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use api_types::compute::{CallRecord, Vps};
+use api_types::compute::{CallRecord, Server};
 use engines::Client;
 use engines::stores::CallContext;
 use traffic::namespaces::DemoNamespace;
@@ -144,9 +144,9 @@ impl Drop for EngineServices<'_> {
 
 /// A line for each customer: the server as the cluster sees it, and the phones as they see it.
 pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
-    let servers: Vec<Vps> = hosts.list(&["server", "list"]);
+    let servers: Vec<Server> = hosts.list(&["server", "list"]);
     let line = |customer: &DemoCustomer| {
-        let Vps { name, state, host, .. } = servers.iter().find(|vps| vps.name == customer.server())?;
+        let Server { name, state, host, .. } = servers.iter().find(|server| server.name == customer.server())?;
         let phones = traffic.stats(customer).registered;
         let count = if phones == customer.phones { "all" } else { "not all" };
         Some(format!("{name} is {state} on {}, {count} {} phones are registered", host.name, customer.phones))

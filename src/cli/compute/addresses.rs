@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{EngineKind, PostVpsAddress, PutVpsAddress, Vps};
+use api_types::compute::{EngineKind, PostServerAddress, PutServerAddress, Server};
 use clap::Subcommand;
 
 use super::{NameArguments, resource_path, display, submit, submit_empty};
@@ -16,7 +16,7 @@ pub enum Command {
     /// that network's bridge
     Add {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// The network [default: the network of --address, or else of the server's first address]
         #[arg(long, value_name = "NAME")]
         network: Option<String>,
@@ -31,7 +31,7 @@ pub enum Command {
     /// connection
     Set {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// The IP address to replace
         #[arg(value_parser = parse_ip_address)]
         old: IpAddr,
@@ -44,7 +44,7 @@ pub enum Command {
     /// Remove an IP address from a virtual server. An interface is removed with its last address
     Remove {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// The IP address to remove
         #[arg(value_parser = parse_ip_address)]
         address: IpAddr,
@@ -56,17 +56,17 @@ fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
 }
 
 pub(crate) fn run(command: &Command) -> Result<(), Failure> {
-    let (Command::Add { vps, .. } | Command::Set { vps, .. } | Command::Remove { vps, .. }) = command;
-    let (NameArguments { name, host }, path) = (vps, resource_path("vps", &vps.name));
-    let before: Vps = get(host, &format!("{path}?usage=false"))?;
+    let (Command::Add { server, .. } | Command::Set { server, .. } | Command::Remove { server, .. }) = command;
+    let (NameArguments { name, host }, path) = (server, resource_path("vps", &server.name));
+    let before: Server = get(host, &format!("{path}?usage=false"))?;
     match command {
         Command::Add { network, address, mac, .. } => {
             let form =
-                PostVpsAddress { network: network.clone(), address: address.clone(), mac: mac.clone() };
+                PostServerAddress { network: network.clone(), address: address.clone(), mac: mac.clone() };
             submit(host, "POST", &format!("{path}/addresses"), &form)?;
         }
         Command::Set { old, new, network, .. } => {
-            let form = PutVpsAddress { network: network.clone(), address: new.clone() };
+            let form = PutServerAddress { network: network.clone(), address: new.clone() };
             submit(host, "PUT", &format!("{path}/addresses/{old}"), &form)?;
         }
         Command::Remove { address, .. } => {
@@ -90,7 +90,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 /// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
-fn addresses_only_in_first(one: &Vps, other: &Vps) -> Vec<(String, String)> {
+fn addresses_only_in_first(one: &Server, other: &Server) -> Vec<(String, String)> {
     let has =
         |address: &str| other.nics.iter().flat_map(|card| &card.addresses).any(|own| own.address == address);
     let all = one.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, &own.address)));

@@ -35,8 +35,8 @@ pub struct Adopt {
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
     /// Adopt only these servers, each by its name or the first digits of its id
-    #[arg(long = "servers", value_name = "A,B", value_delimiter = ',', value_parser = named)]
-    vps: Vec<String>,
+    #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',', value_parser = named)]
+    servers: Vec<String>,
     /// With one server in --servers, its new name [default: its former name]
     #[arg(long = "as", value_name = "NAME", requires = "vps")]
     new_name: Option<String>,
@@ -70,13 +70,13 @@ struct LeftOut<'a> {
 }
 
 pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
-    if arguments.new_name.is_some() && 1 < arguments.vps.len() {
+    if arguments.new_name.is_some() && 1 < arguments.servers.len() {
         return Err(Failure::Usage("--as names one server, as in --servers pbx1 --as reception".to_owned()));
     }
     let (host, pool) = (&arguments.host, adopt_pool(arguments)?);
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
     let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
-    let mut new = chosen(listed, &arguments.vps)?;
+    let mut new = chosen(listed, &arguments.servers)?;
     new.retain(|held| is_new_server(held) || held.has_old_volume || 0 < held.new_copies);
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
@@ -105,9 +105,9 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
         }
     }
     let settle = |held: &&Holding| {
-        display::wait_until_settled(host, &held.id).map(|vps| {
-            println!("{}", display::format_location(&vps));
-            super::forwards::print_lost(vps.lost.as_ref());
+        display::wait_until_settled(host, &held.id).map(|server| {
+            println!("{}", display::format_location(&server));
+            super::forwards::print_lost(server.lost.as_ref());
         })
     };
     let mut failures = Vec::from_iter(started.iter().filter_map(|held| settle(held).err()));
@@ -129,7 +129,7 @@ pub(crate) fn adopt_again(host: &Host, path: &str) -> Result<(), Failure> {
         path: path.to_owned(),
         name: None,
         on: None,
-        vps: Vec::new(),
+        servers: Vec::new(),
         new_name: None,
         memory: None,
         network: None,
@@ -194,7 +194,7 @@ impl Adopt {
             isolated: self.isolated,
             start: !self.no_start,
             keep_settings: self.keep_settings,
-            memory_bytes: self.memory.filter(|_| !held.described || !self.vps.is_empty()),
+            memory_bytes: self.memory.filter(|_| !held.described || !self.servers.is_empty()),
         };
         if held.described || self.network.is_some() || self.isolated {
             return Ok(form);

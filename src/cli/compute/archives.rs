@@ -48,7 +48,7 @@ pub enum Command {
     /// the server's passwords, and is not encrypted.
     Export {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         #[command(flatten)]
         out: ExportTarget,
         /// Export the snapshot with this label, or the recovery point or backup with this id
@@ -160,7 +160,7 @@ pub struct Import {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Export { vps: NameArguments { name, host }, out, from } => {
+        Command::Export { server: NameArguments { name, host }, out, from } => {
             let query = query_string(&[("point", from.as_deref())]);
             out.export(host, &format!("{}/export?{query}", resource_path("vps", name)), name)
         }
@@ -316,14 +316,14 @@ fn import(arguments: &Import) -> Result<(), Failure> {
 }
 
 fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(), Failure> {
-    let vps = placement::read_server(&arguments.host, name)?;
-    let is_on = vps.wanted == WantedState::Running && vps.template == ImportResult::ORIGIN;
+    let server = placement::read_server(&arguments.host, name)?;
+    let is_on = server.wanted == WantedState::Running && server.template == ImportResult::ORIGIN;
     if is_on && arguments.switch_off && !arguments.dry_run {
-        return switch_over::resume(arguments, &vps, old);
+        return switch_over::resume(arguments, &server, old);
     }
-    match passes::update_over_ssh(arguments, &vps, old)? {
-        Some(source) if arguments.switch_off => switch_over::run(arguments, &vps, &source),
-        Some(source) => passes::start_if_alone(arguments, &vps, &source),
+    match passes::update_over_ssh(arguments, &server, old)? {
+        Some(source) if arguments.switch_off => switch_over::run(arguments, &server, &source),
+        Some(source) => passes::start_if_alone(arguments, &server, &source),
         None => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! `palisade backup`: datasets, the jobs that fill them, and restoring from them.
 
 use api_types::compute::{
-    CheckState, Point, PostRestore, PostSchedule, ScheduleKind, VpsTask, VpsTaskStarted,
+    CheckState, Point, PostRestore, PostSchedule, ScheduleKind, Task, StartedTask,
 };
 use clap::{Args, Subcommand};
 
@@ -32,8 +32,8 @@ pub enum Command {
         #[arg(long, value_name = "NAME")]
         dataset: Option<String>,
         /// List only the backups of these virtual servers
-        #[arg(long = "servers", value_name = "A,B", value_delimiter = ',')]
-        vps: Vec<String>,
+        #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',')]
+        servers: Vec<String>,
         #[command(flatten)]
         list: List,
     },
@@ -147,8 +147,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             schedule::print_next_run(job, "added")?;
         }
         Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
-        Command::List { dataset, vps, list: List { format, host } } => {
-            display::POINT_TABLE.print_lists(host, &list_paths(dataset.as_deref(), vps), *format)?;
+        Command::List { dataset, servers, list: List { format, host } } => {
+            display::POINT_TABLE.print_lists(host, &list_paths(dataset.as_deref(), servers), *format)?;
         }
         Command::Restore { backup, replace: true, yes, wait, .. } => {
             snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
@@ -202,15 +202,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl Backup {
-    fn restore(&self, form: &PostRestore, wait: Wait) -> Result<Option<VpsTask>, Failure> {
+    fn restore(&self, form: &PostRestore, wait: Wait) -> Result<Option<Task>, Failure> {
         let point = resource_path("points", &self.find(true, |note| println!("{note}"))?);
-        let started: VpsTaskStarted = send(&self.host, "POST", &format!("{point}/restore"), form)?;
+        let started: StartedTask = send(&self.host, "POST", &format!("{point}/restore"), form)?;
         super::archives::print_dropped(&started.dropped);
         super::forwards::print_lost(started.lost.as_ref());
         wait.wait_for_task(&self.host, &started)
     }
 
-    fn check(&self, wait: Wait) -> Result<Option<VpsTask>, Failure> {
+    fn check(&self, wait: Wait) -> Result<Option<Task>, Failure> {
         let point = resource_path("points", &self.find(false, |note| println!("{note}"))?);
         wait.wait_for_task(&self.host, &send_empty(&self.host, "POST", &format!("{point}/check"))?)
     }
@@ -221,7 +221,7 @@ impl Backup {
         let of_server: Vec<Point> = all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
         let newest = of_server.first();
         if let Some(newest) = newest {
-            if of_server.iter().any(|other| other.original_vps_id != newest.original_vps_id) {
+            if of_server.iter().any(|other| other.original_server_id != newest.original_server_id) {
                 return Err(Failure::Refused(format!(
                     "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --servers {backup}`"
                 )));

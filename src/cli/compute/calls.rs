@@ -6,7 +6,7 @@ use std::io::Write;
 
 use api_types::compute::{
     CallGap, CallList, CallQuality, CallRecord, CallSettings, Home, HomeSource, PatchCallSettings, PeerSide,
-    PutHome, PutTollSettings, QualitySeries, TollSettings, Vps, VpsTolls,
+    PutHome, PutTollSettings, QualitySeries, TollSettings, Server, ServerTolls,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
@@ -195,8 +195,8 @@ pub struct QualityOptions {
 /// The host to ask, and the parameter that names the system.
 pub(super) type Scope<'a> = (&'a Host, (&'a str, Option<&'a str>));
 
-pub(super) fn of_server(vps: &NameArguments) -> Scope<'_> {
-    (&vps.host, ("vps", Some(&vps.name)))
+pub(super) fn of_server(server: &NameArguments) -> Scope<'_> {
+    (&server.host, ("vps", Some(&server.name)))
 }
 
 pub fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -374,7 +374,7 @@ fn customer_tolls(
 
 fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
-    let stopped = get::<Vps>(host, &format!("{path}?usage=false"))?.tolls.stopped;
+    let stopped = get::<Server>(host, &format!("{path}?usage=false"))?.tolls.stopped;
     crate::requests::send_empty::<serde::de::IgnoredAny>(host, "POST", &format!("{path}/allow-calls"))?;
     super::display::wait_until_changes_applied(host, name)?;
     let usual = if stopped.is_empty() {
@@ -387,23 +387,23 @@ fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 }
 
 /// The rows of `server show` about toll fraud.
-pub(super) fn toll_rows(vps: &Vps) -> Vec<(&'static str, String)> {
-    let tolls = &vps.tolls;
+pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
+    let tolls = &server.tolls;
     let mut rows = Vec::new();
-    let home = vps.home_country.as_ref().map(|country| match &tolls.home_source {
+    let home = server.home_country.as_ref().map(|country| match &tolls.home_source {
         Some(HomeSource::Learned) => format!("{country} (learned)"),
         Some(source @ (HomeSource::Customer | HomeSource::Cluster)) => {
             format!("{country} (that of the {source})")
         }
         _ => country.clone(),
     });
-    let countries = Vec::from_iter(home.iter().chain(&vps.always_call).cloned());
+    let countries = Vec::from_iter(home.iter().chain(&server.always_call).cloned());
     rows.extend((!countries.is_empty()).then(|| ("at home in", countries.join(", "))));
     let learned = tolls.learned_prefixes.iter().map(|prefix| format!("{prefix} (learned)"));
     let prefixes = Vec::from_iter(tolls.trunk_prefixes.iter().cloned().chain(learned));
     rows.extend((!prefixes.is_empty()).then(|| ("trunk prefix", prefixes.join(", "))));
     // A host of 0.3.0 says nothing of all this.
-    if *tolls != VpsTolls::default() && !vps.nics.is_empty() {
+    if *tolls != ServerTolls::default() && !server.nics.is_empty() {
         let gap = tolls.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
         let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";
         rows.push(("toll fraud", gap.unwrap_or_else(|| stopped.to_owned())));

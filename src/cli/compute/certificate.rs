@@ -30,7 +30,7 @@ const TABLE: Table<Certificate, 6> = Table {
     row: |own| {
         let [expires, next] =
             [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
-        let (names, owner) = (plain(&own.names.join(",")), plain(own.vps.as_deref().unwrap_or("console")));
+        let (names, owner) = (plain(&own.names.join(",")), plain(own.server.as_deref().unwrap_or("console")));
         [names, owner, underscores_to_spaces(&own.state), expires, next, text_or_empty(own.problem.as_ref())]
     },
     empty: "no certificates; `palisade certificate add DNS-NAME --for SERVER` adds one",
@@ -49,8 +49,8 @@ pub enum Command {
         #[arg(long)]
         console: bool,
         /// For this virtual server
-        #[arg(long = "for", value_name = "SERVER", value_parser = named)]
-        vps: Option<String>,
+        #[arg(id = "vps", long = "for", value_name = "SERVER", value_parser = named)]
+        server: Option<String>,
     },
     /// List the certificates, and whether each is in use
     ///
@@ -122,12 +122,12 @@ pub struct Order {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Acme(authority) => acme(authority)?,
-        Command::Add { order, vps, .. } => {
+        Command::Add { order, server, .. } => {
             submit(
                 &order.of.host,
                 "POST",
                 "/certificates",
-                &PostCertificate { name: order.of.name.clone(), vps: vps.clone() },
+                &PostCertificate { name: order.of.name.clone(), server: server.clone() },
             )?;
             follow(order)?;
         }
@@ -221,7 +221,7 @@ fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Fail
     output::merge(&own);
     let [until, next] = [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
     let (server, what) =
-        (text_or_empty(own.vps.as_ref()), format!("a certificate for {name}, valid until {until}"));
+        (text_or_empty(own.server.as_ref()), format!("a certificate for {name}, valid until {until}"));
     let sentence = match &own.state {
         State::Issued => format!("the console has {what}"),
         State::InUse => format!("{server} shows {what}"),

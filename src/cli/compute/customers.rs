@@ -14,7 +14,7 @@ use log_format::event::Cpus;
 use super::quotas::Quotas;
 use super::{
     deleted, health, parse_size, print_name_value_rows, resource_path, display, submit, tasks, text_or_empty,
-    vps,
+    server,
 };
 use crate::requests::{Received, get, send, send_empty};
 use crate::client::named;
@@ -88,7 +88,7 @@ pub struct Description {
 pub fn add(arguments: &Add) -> Result<(), Failure> {
     let Add { name, admin, template, image, quotas, format, host, description, .. } = arguments;
     let keys: Vec<_> =
-        arguments.ssh_key.iter().map(|file| vps::read_ssh_keys(file)).collect::<Result<_, _>>()?;
+        arguments.ssh_key.iter().map(|file| server::read_ssh_keys(file)).collect::<Result<_, _>>()?;
     let server = (template.is_some() || image.is_some()).then(|| PostFirstServer {
         template: template.clone().unwrap_or_default(),
         image: image.clone(),
@@ -138,7 +138,7 @@ fn print_added(added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
     added.notes.iter().for_each(|note| println!("{}", plain(note)));
     if let Some(server) = &added.server {
         println!("making its server");
-        vps::print_accounts(server);
+        server::print_accounts(server);
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ pub(crate) mod env_file;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset, VpsTaskStarted};
+use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset, StartedTask};
 use clap::{Args, Subcommand};
 
 use super::tasks::wait_until_task_ends;
@@ -360,7 +360,7 @@ fn print_what_a_state_lacks() {
 }
 
 fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    let started: VpsTaskStarted =
+    let started: StartedTask =
         send_empty(host, "POST", &format!("{}/check", resource_path("datasets", name)))?;
     started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     let all: Vec<Dataset> = get_items(host, "/datasets")?;

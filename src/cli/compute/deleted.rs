@@ -3,17 +3,17 @@
 use std::io::IsTerminal;
 
 use api_types::access::Written;
-use api_types::compute::{DeletedVps, PartitionUndeleted, PostUndelete, RemovedPartition, Vps};
+use api_types::compute::{DeletedServer, PartitionUndeleted, PostUndelete, RemovedPartition, Server};
 
 use super::customers::WAIT_SECONDS;
-use super::vps::VpsWaitArguments;
+use super::server::ServerWaitArguments;
 use super::{List, NameArguments, format_time, resource_path, short_id, display};
 use crate::requests::{get, send, send_empty};
 use crate::print::plain;
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Host};
 
-const SERVER_TABLE: Table<DeletedVps, 7> = Table {
+const SERVER_TABLE: Table<DeletedServer, 7> = Table {
     headings: ["SERVER", "ID", "CUSTOMER", "HOST", "DELETED", "DATA FROM", "KEPT UNTIL"],
     row: |own| {
         [
@@ -59,18 +59,18 @@ pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Fa
 }
 
 pub(super) fn delete_server(
-    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
+    ServerWaitArguments { server: NameArguments { name, host }, wait }: &ServerWaitArguments,
     (is_sure, is_purged): (bool, bool),
 ) -> Result<(), Failure> {
     let mut path = resource_path("vps", name);
     if is_purged || (!is_sure && std::io::stdin().is_terminal()) {
-        let vps = match get::<Vps>(host, &format!("{path}?usage=false")) {
+        let server = match get::<Server>(host, &format!("{path}?usage=false")) {
             Err(refusal @ Failure::Refused(_)) if is_purged => {
                 return purge_server(host, name, is_sure, refusal);
             }
             found => found?,
         };
-        let known = plain(&vps.name);
+        let known = plain(&server.name);
         let warning = match is_purged {
             true => {
                 format!("This erases {known} with all its data, snapshots and recovery points, for good.")
@@ -100,7 +100,7 @@ pub(super) fn delete_server(
 
 /// `no_live_one` is the answer if there is no deleted server of that name either.
 fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -> Result<(), Failure> {
-    let all: Vec<DeletedVps> = all_pages(host, "/deleted-vps", "")?;
+    let all: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
     let by_id = || all.iter().find(|own| own.id.starts_with(typed));
     let name = plain(&all.iter().find(|own| own.name == typed).or_else(by_id).ok_or(no_live_one)?.name);
     confirm(&format!("This erases the data of the deleted server {name}, for good."), &name, is_sure)?;
@@ -109,15 +109,15 @@ fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -
     Ok(())
 }
 
-pub(super) fn undelete_server(target: &VpsWaitArguments, new: Option<&String>) -> Result<(), Failure> {
-    let (NameArguments { name, host }, form) = (&target.vps, PostUndelete { name: new.cloned() });
+pub(super) fn undelete_server(target: &ServerWaitArguments, new: Option<&String>) -> Result<(), Failure> {
+    let (NameArguments { name, host }, form) = (&target.server, PostUndelete { name: new.cloned() });
     let path = format!("{}/undelete", resource_path("deleted-vps", name));
     let Some(task) = target.wait.wait_for_task(host, &send(host, "POST", &path, &form)?)? else {
         return Ok(());
     };
-    let vps = display::wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
-    println!("{}", display::format_location(&vps));
-    super::forwards::print_lost(vps.lost.as_ref());
+    let server = display::wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
+    println!("{}", display::format_location(&server));
+    super::forwards::print_lost(server.lost.as_ref());
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api_types::compute::{DependenceCode, DrainedVps, HostServers, MoveState, PostHostDrain};
+use api_types::compute::{DependenceCode, DrainedServer, HostServers, MoveState, PostHostDrain};
 use clap::Args;
 
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
@@ -50,7 +50,7 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     }
     println!("{name} is drained and takes no new servers; `palisade host undrain {name}` ends that");
     let waiting =
-        Vec::from_iter(ended.drain.iter().filter(|vps| vps.awaits_copy).map(|vps| plain(&vps.name)));
+        Vec::from_iter(ended.drain.iter().filter(|server| server.awaits_copy).map(|server| plain(&server.name)));
     if !waiting.is_empty() {
         println!(
             "only {name} has a recovery point of {}; keep it on until the same command no longer says so",
@@ -73,7 +73,7 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     let begun: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
     let name = plain(&begun.name);
     if wait.no_wait {
-        let count = servers(begun.drain.iter().filter(|vps| vps.state != MoveState::Done).count());
+        let count = servers(begun.drain.iter().filter(|server| server.state != MoveState::Done).count());
         println!("started the {verb} of {name}, with {count} to move; `palisade tasks` shows the moves");
         return Ok(None);
     }
@@ -82,14 +82,14 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     if ended.draining != begun.draining {
         return Err(anyhow!("another command has reversed the {verb} of {name}").into());
     }
-    let stuck = Vec::from_iter(ended.drain.iter().filter(|vps| vps.state != MoveState::Done));
+    let stuck = Vec::from_iter(ended.drain.iter().filter(|server| server.state != MoveState::Done));
     if stuck.is_empty() {
         return Ok(Some(ended));
     }
-    for vps in &stuck {
-        println!("{} has not moved: {}", plain(&vps.name), text_or_empty(vps.problem.as_ref()));
+    for server in &stuck {
+        println!("{} has not moved: {}", plain(&server.name), text_or_empty(server.problem.as_ref()));
     }
-    let names = Vec::from_iter(stuck.iter().map(|vps| plain(&vps.name))).join(", ");
+    let names = Vec::from_iter(stuck.iter().map(|server| plain(&server.name))).join(", ");
     Err(anyhow!(
         "the {verb} of {name} has not moved {names}; a server moves once there is room for it, and \
          `palisade host {verb} {name}` repeats a failed move"
@@ -105,31 +105,31 @@ fn follow(
     begun: &HostServers,
     wait_for_room: Duration,
 ) -> Result<HostServers, Failure> {
-    let is_done = |vps: &&DrainedVps| vps.state == MoveState::Done;
-    let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|vps| vps.vps.clone()));
+    let is_done = |server: &&DrainedServer| server.state == MoveState::Done;
+    let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|server| server.server.clone()));
     let mut reported = printed.clone();
     let (mut notes, start, mut moved_at) = (PrintedWaits::default(), Instant::now(), None);
     poll(host, path, |now: &HostServers| {
         if now.draining != begun.draining {
             return None;
         }
-        for vps in now.drain.iter().filter(is_done).filter(|vps| printed.insert(vps.vps.clone())) {
-            let cut = if vps.overdue { format!("; {OVERDUE}") } else { String::new() };
+        for server in now.drain.iter().filter(is_done).filter(|server| printed.insert(server.server.clone())) {
+            let cut = if server.overdue { format!("; {OVERDUE}") } else { String::new() };
             clear_status_line();
-            println!("{} has moved to {}{cut}", plain(&vps.name), text_or_empty(vps.to.as_ref()));
+            println!("{} has moved to {}{cut}", plain(&server.name), text_or_empty(server.to.as_ref()));
         }
-        let is_over = |vps: &&DrainedVps| is_done(vps) && !vps.awaits_phones;
-        for vps in now.drain.iter().filter(is_over).filter(|vps| reported.insert(vps.vps.clone())) {
+        let is_over = |server: &&DrainedServer| is_done(server) && !server.awaits_phones;
+        for server in now.drain.iter().filter(is_over).filter(|server| reported.insert(server.server.clone())) {
             clear_status_line();
-            vps.phones_back
+            server.phones_back
                 .iter()
-                .for_each(|count| println!("{}: {}", plain(&vps.name), plain(&count.detail)));
+                .for_each(|count| println!("{}: {}", plain(&server.name), plain(&count.detail)));
         }
-        for (vps, deadline) in waiting(now).filter_map(|vps| Some((vps, now.deadline.as_ref()?))) {
-            notes.print_once(&vps.vps, &format_wait(&format_calls(&plain(&vps.name), vps.calls), deadline));
+        for (server, deadline) in waiting(now).filter_map(|server| Some((server, now.deadline.as_ref()?))) {
+            notes.print_once(&server.server, &format_wait(&format_calls(&plain(&server.name), server.calls), deadline));
         }
-        let goes_on = |vps: &DrainedVps| match vps.state {
-            MoveState::Done => vps.awaits_phones,
+        let goes_on = |server: &DrainedServer| match server.state {
+            MoveState::Done => server.awaits_phones,
             MoveState::Failed => false,
             MoveState::NoRoom => start.elapsed() < wait_for_room,
             MoveState::Queued | MoveState::Moving | MoveState::WaitingForCalls | MoveState::Other(_) => true,
@@ -144,19 +144,19 @@ fn follow(
     })
 }
 
-fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedVps> {
-    host.drain.iter().filter(|vps| vps.state == MoveState::WaitingForCalls)
+fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedServer> {
+    host.drain.iter().filter(|server| server.state == MoveState::WaitingForCalls)
 }
 
 fn progress(host: &HostServers) -> String {
-    let done = host.drain.iter().filter(|vps| vps.state == MoveState::Done).count();
+    let done = host.drain.iter().filter(|server| server.state == MoveState::Done).count();
     let awaited =
-        || host.drain.iter().filter(|vps| vps.awaits_phones).filter_map(|vps| vps.phones_back.as_ref());
+        || host.drain.iter().filter(|server| server.awaits_phones).filter_map(|server| server.phones_back.as_ref());
     let (back, phones) =
         awaited().fold((0, 0), |(back, phones), count| (back + count.back, phones + count.phones));
     let phones = if 0 < phones { format!("; {back} of {phones} phones are back") } else { String::new() };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
-    let calls = Vec::from_iter(waiting(host).map(|vps| format_calls(&plain(&vps.name), vps.calls)));
+    let calls = Vec::from_iter(waiting(host).map(|server| format_calls(&plain(&server.name), server.calls)));
     match host.deadline.as_ref().filter(|_| !calls.is_empty()) {
         Some(deadline) => format!("{line}; {}", format_wait(&calls.join(", "), deadline)),
         None => line,

@@ -30,7 +30,7 @@ const BROKEN_PIPE: u8 = 141;
 #[derive(Args)]
 pub struct Arguments {
     #[command(flatten)]
-    vps: NameArguments,
+    server: NameArguments,
     /// The guest's user, by name or number [default: root]
     #[arg(long, value_name = "USER")]
     user: Option<String>,
@@ -40,15 +40,15 @@ pub struct Arguments {
 }
 
 /// Runs a command, or without one the user's shell. It gets a terminal if this program has one.
-pub(super) fn run(Arguments { vps, user, env }: &Arguments, command: &[String]) -> Result<(), Failure> {
-    open(vps, Exec { command: command.to_vec(), user: user.clone(), env: env.clone(), terminal: None })
+pub(super) fn run(Arguments { server, user, env }: &Arguments, command: &[String]) -> Result<(), Failure> {
+    open(server, Exec { command: command.to_vec(), user: user.clone(), env: env.clone(), terminal: None })
 }
 
-pub(super) fn open(vps: &NameArguments, exec: Exec) -> Result<(), Failure> {
+pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let terminal = (io::stdin().is_terminal() && io::stdout().is_terminal()).then(terminal_size);
     let exec = Exec { terminal, ..exec };
     block_on(async {
-        let socket = begin(&vps.host, &vps.name, &exec).await?;
+        let socket = begin(&server.host, &server.name, &exec).await?;
         let _raw_mode = terminal.map(|_| RawMode::enter()).transpose().context("set up the terminal")?;
         let (to_host, from_host) = socket.split();
         tokio::select! {

@@ -1,6 +1,6 @@
 //! `palisade server forward`: ports of an outside address that lead to a virtual server.
 
-use api_types::compute::{LostReachability, PostForwardsMove, PostVpsForward, VpsForward};
+use api_types::compute::{LostReachability, PostForwardsMove, PostServerForward, ServerForward};
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 
@@ -11,7 +11,7 @@ use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Host};
 
-const TABLE: Table<VpsForward, 6> = Table {
+const TABLE: Table<ServerForward, 6> = Table {
     headings: ["PROTOCOL", "AT", "PORTS", "TO PORTS", "HOST", "FOLLOWS"],
     row: |forward| {
         let host = forward.host.as_ref().map_or("", |host| &host.name);
@@ -24,7 +24,7 @@ const TABLE: Table<VpsForward, 6> = Table {
 #[derive(Deserialize)]
 struct WithForwards {
     #[serde(default)]
-    forwards: Vec<Received<VpsForward>>,
+    forwards: Vec<Received<ServerForward>>,
 }
 
 #[derive(Subcommand)]
@@ -57,7 +57,7 @@ pub enum Command {
     /// restores forwards that were lost in a restore
     Move {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// An IPv4 address of a host or of a routed network [default: that of its host]
         #[arg(long, value_name = "ADDRESS")]
         at: Option<String>,
@@ -69,7 +69,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct Ports {
     #[command(flatten)]
-    vps: NameArguments,
+    server: NameArguments,
     /// The protocol
     #[arg(value_parser = ["udp", "tcp"], ignore_case = true)]
     protocol: String,
@@ -81,11 +81,11 @@ pub struct Ports {
 pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add {
-            forward: Ports { vps: NameArguments { name, host }, protocol, ports },
+            forward: Ports { server: NameArguments { name, host }, protocol, ports },
             to_port,
             at,
         } => {
-            let form = PostVpsForward {
+            let form = PostServerForward {
                 protocol: protocol.as_str().into(),
                 ports: ports.clone(),
                 to_port: *to_port,
@@ -94,7 +94,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             submit(host, "POST", &format!("{}/forwards", resource_path("vps", name)), &form)?;
             print_applied(host, name)?;
         }
-        Command::Move { vps: NameArguments { name, host }, at } => {
+        Command::Move { server: NameArguments { name, host }, at } => {
             submit(
                 host,
                 "POST",
@@ -104,10 +104,10 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             print_applied(host, name)?;
         }
         Command::List { name, list: List { format, host } } => {
-            let vps: WithForwards = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
-            TABLE.print(&vps.forwards, *format);
+            let server: WithForwards = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+            TABLE.print(&server.forwards, *format);
         }
-        Command::Remove(Ports { vps: NameArguments { name, host }, protocol, ports }) => {
+        Command::Remove(Ports { server: NameArguments { name, host }, protocol, ports }) => {
             let path =
                 resource_path("vps", name) + &resource_path("forwards", &format!("{protocol}:{ports}"));
             submit_empty(host, "DELETE", &path)?;
@@ -120,14 +120,14 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     let (after, _) = display::wait_until_changes_applied(host, name)?;
     println!("{name} has the forwards {}", describe(&after.forwards));
-    if let [VpsForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
+    if let [ServerForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
         println!(
             "{} belongs to {}, so forwards there do not survive that host",
             plain(at),
             plain(&owner.name)
         );
     }
-    for VpsForward { protocol, to_ports, .. } in after.forwards.iter().filter(|forward| forward.closed) {
+    for ServerForward { protocol, to_ports, .. } in after.forwards.iter().filter(|forward| forward.closed) {
         let ports = plain(&format!("{to_ports}/{protocol}"));
         println!(
             "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
@@ -143,8 +143,8 @@ pub(super) fn print_lost(lost: Option<&LostReachability>) {
 }
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.
-pub(super) fn describe(forwards: &[VpsForward]) -> String {
-    let one = |VpsForward { protocol, ports, to_ports, .. }: &VpsForward| match ports == to_ports {
+pub(super) fn describe(forwards: &[ServerForward]) -> String {
+    let one = |ServerForward { protocol, ports, to_ports, .. }: &ServerForward| match ports == to_ports {
         true => format!("{protocol} {ports}"),
         false => format!("{protocol} {ports} to {to_ports}"),
     };

@@ -1,7 +1,7 @@
 //! The options and the output of commands that wait for a moment without a call.
 
 use api_types::Time;
-use api_types::compute::{PostWhenIdle, TaskStep, VpsTask};
+use api_types::compute::{PostWhenIdle, TaskStep, Task};
 use clap::Args;
 use projections::decide::MAX_DEADLINE_SECONDS;
 
@@ -69,13 +69,13 @@ pub(super) fn format_wait(calls: &str, deadline: &Time) -> String {
 }
 
 /// What a task waits for; `None` unless it waits for calls.
-pub(super) fn format_task_wait(task: &VpsTask) -> Option<String> {
+pub(super) fn format_task_wait(task: &Task) -> Option<String> {
     let wait = task.idle.as_ref()?;
     Some(format_wait(&format_calls(&tasks::server_name(task), wait.calls), &wait.deadline))
 }
 
 /// Says how a completed task's wait for calls has ended, if it had one.
-pub(super) fn print_outcome(task: &VpsTask) {
+pub(super) fn print_outcome(task: &Task) {
     if task.overdue {
         println!("{OVERDUE}");
     } else if task.steps.contains(&TaskStep::AwaitIdle) {

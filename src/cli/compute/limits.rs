@@ -1,6 +1,6 @@
 //! The options of `server add` and `server set` that protect a server's neighbours.
 
-use api_types::compute::{PatchVps, Vps};
+use api_types::compute::{PatchServer, Server};
 use clap::Args;
 use engine_protocol::format_bytes;
 use log_format::event::AllowedAddress;
@@ -46,8 +46,8 @@ pub(super) struct Limits {
 
 impl Limits {
     /// The request for the given limits. `allowed` is the server's whole new list, if it changes.
-    pub(super) fn form(&self, allowed: Option<Vec<String>>) -> PatchVps {
-        PatchVps {
+    pub(super) fn form(&self, allowed: Option<Vec<String>>) -> PatchServer {
+        PatchServer {
             disk_bytes: self.disk,
             processes: self.processes,
             swap_bytes: self.swap.map(|Amount(swap)| swap),
@@ -55,7 +55,7 @@ impl Limits {
             bandwidth_mbps: self.bandwidth_mbps,
             address_filter: word(&self.address_filter),
             allowed_addresses: allowed,
-            ..PatchVps::default()
+            ..PatchServer::default()
         }
     }
 
@@ -81,20 +81,20 @@ impl Limits {
 }
 
 /// The rows of `server show` for a server's limits and its filter.
-pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
+pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     let limits = [
-        vps.disk_bytes.map(|bytes| format!("{} of disk", format_bytes(bytes))),
-        vps.processes.map(|count| format!("{count} processes")),
-        vps.swap_bytes.map(|bytes| format!("{} of swap", format_bytes(bytes))),
-        vps.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
-        vps.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each interface")),
+        server.disk_bytes.map(|bytes| format!("{} of disk", format_bytes(bytes))),
+        server.processes.map(|count| format!("{count} processes")),
+        server.swap_bytes.map(|bytes| format!("{} of swap", format_bytes(bytes))),
+        server.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
+        server.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each interface")),
     ];
     let mut rows = vec![
         ("limits", Vec::from_iter(limits.into_iter().flatten()).join(", ")),
-        ("address filter", plain(vps.address_filter.as_str())),
-        ("also sends as", plain(&vps.allowed_addresses.join(", "))),
+        ("address filter", plain(server.address_filter.as_str())),
+        ("also sends as", plain(&server.allowed_addresses.join(", "))),
     ];
-    rows.extend(vps.filtered.iter().map(|packets| {
+    rows.extend(server.filtered.iter().map(|packets| {
         let remedy = packets.remedy.as_ref().map(|command| format!("; `{command}` allows them"));
         let name = if packets.dropped { "dropped" } else { "would drop" };
         (name, plain(&packets.what) + &text_or_empty(remedy.as_ref()))

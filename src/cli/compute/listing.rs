@@ -71,6 +71,6 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Ok(());
     }
     let missing = if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
-    display::print_vps_list(&servers, missing.as_ref(), *format);
+    display::print_server_list(&servers, missing.as_ref(), *format);
     Ok(())
 }

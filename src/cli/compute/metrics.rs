@@ -1,6 +1,6 @@
 //! `server history` and `host load`: what hosts measure of their servers and of themselves.
 
-use api_types::compute::{HostLoad, HostProcess, VpsFigures, VpsHistory};
+use api_types::compute::{HostLoad, HostProcess, ServerFigures, ServerHistory};
 use clap::Args;
 use engine_protocol::format_bytes;
 
@@ -11,7 +11,7 @@ use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
-const HISTORY_TABLE: Table<VpsFigures, 8> = Table {
+const HISTORY_TABLE: Table<ServerFigures, 8> = Table {
     headings: ["TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS"],
     row: |metrics| {
         [
@@ -42,7 +42,7 @@ const PROCESS_TABLE: Table<HostProcess, 5> = Table {
 #[derive(Args)]
 pub struct History {
     #[command(flatten)]
-    vps: NameArguments,
+    server: NameArguments,
     /// The last day by the minute, or the last 90 days by the hour
     #[arg(long, value_parser = ["minute", "hour"], default_value = "minute")]
     step: String,
@@ -63,9 +63,9 @@ pub struct OfHost {
     pub(super) host: Host,
 }
 
-pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Failure> {
-    let path = format!("{}/history?step={step}", resource_path("vps", &vps.name));
-    let history: WithItems<VpsFigures, VpsHistory> = get(&vps.host, &path)?;
+pub(super) fn history(History { server, step, format }: &History) -> Result<(), Failure> {
+    let path = format!("{}/history?step={step}", resource_path("vps", &server.name));
+    let history: WithItems<ServerFigures, ServerHistory> = get(&server.host, &path)?;
     if !history.rest.complete {
         let why = "the history is unknown: the server's host does not answer";
         return Err(anyhow::anyhow!(why).into());

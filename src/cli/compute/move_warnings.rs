@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use api_types::compute::{Follows, MoveWarningCode, PostVps, Vps, VpsNetwork};
+use api_types::compute::{Follows, MoveWarningCode, PostServer, Server, ServerNetwork};
 
 use super::resource_path;
 use super::snapshots::confirm;
@@ -15,29 +15,29 @@ use crate::{Failure, Host};
 
 /// Call it before a server changes its host.
 pub(super) fn confirm_server(host: &Host, name: &str) -> Result<(), Failure> {
-    let vps = get::<Vps>(host, &format!("{}?usage=false", resource_path("vps", name)));
-    warn(vps.iter())
+    let server = get::<Server>(host, &format!("{}?usage=false", resource_path("vps", name)));
+    warn(server.iter())
 }
 
 /// Call it before all servers of a host leave it.
 pub(super) fn confirm_host(host: &Host, of: &str) -> Result<(), Failure> {
-    let all: Vec<Vps> = all_pages(host, "/vps", "").unwrap_or_default();
-    warn(all.iter().filter(|vps| is_on(vps, of)))
+    let all: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
+    warn(all.iter().filter(|server| is_on(server, of)))
 }
 
 /// Call it before a server is made. Without a named host, the cluster chooses that of its network.
-pub(super) fn confirm_new(host: &Host, form: &PostVps) -> Result<(), Failure> {
+pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
     let Some(chosen) = &form.host else { return Ok(()) };
-    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
-    let is_meant = |own: &&VpsNetwork| {
+    let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
+    let is_meant = |own: &&ServerNetwork| {
         form.network.as_ref().map_or(networks.len() == 1, |name| name.eq_ignore_ascii_case(&own.name))
     };
-    let Some(VpsNetwork { name, follows: Follows::No, routed: false, .. }) = networks.iter().find(is_meant)
+    let Some(ServerNetwork { name, follows: Follows::No, routed: false, .. }) = networks.iter().find(is_meant)
     else {
         return Ok(());
     };
-    let all: Vec<Vps> = all_pages(host, "/vps", "").unwrap_or_default();
-    let Some(other) = all.iter().find(|vps| vps.network.as_ref() == Some(name) && !is_on(vps, chosen)) else {
+    let all: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
+    let Some(other) = all.iter().find(|server| server.network.as_ref() == Some(name) && !is_on(server, chosen)) else {
         return Ok(());
     };
     let [name, server, there] = [name, &other.name, &other.host.name].map(|text| plain(text));
@@ -47,14 +47,14 @@ pub(super) fn confirm_new(host: &Host, form: &PostVps) -> Result<(), Failure> {
     confirm("The new server may be cut off.")
 }
 
-fn is_on(vps: &Vps, host: &str) -> bool {
-    vps.host.name.eq_ignore_ascii_case(host) || vps.host.id == host
+fn is_on(server: &Server, host: &str) -> bool {
+    server.host.name.eq_ignore_ascii_case(host) || server.host.id == host
 }
 
 /// Of the servers that share a warning about a network, the first one stands for all.
-fn warn<'a>(servers: impl Iterator<Item = &'a Vps>) -> Result<(), Failure> {
+fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
     let (mut said, mut cuts_off) = (BTreeSet::new(), false);
-    let warnings = servers.flat_map(|vps| &vps.move_warnings);
+    let warnings = servers.flat_map(|server| &server.move_warnings);
     for warning in warnings.filter(|own| said.insert((own.code.as_str(), &own.network))) {
         let is_note = warning.code == MoveWarningCode::NatChanges;
         eprintln!("{}: {}", if is_note { "note" } else { "attention" }, plain(&warning.detail));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 
 use super::tasks::Wait;
-use super::vps::VpsWaitArguments;
+use super::server::ServerWaitArguments;
 use super::{NameArguments, resource_path};
 use crate::client::named;
 use crate::print::plain;
@@ -25,10 +25,10 @@ pub struct ServerListArguments {
 impl ServerListArguments {
     /// With several names, the JSON is a list of their results, and the exit code is that of the
     /// first failure.
-    pub(super) fn each(&self, act: impl Fn(&VpsWaitArguments) -> Result<(), Failure>) -> Result<(), Failure> {
+    pub(super) fn each(&self, act: impl Fn(&ServerWaitArguments) -> Result<(), Failure>) -> Result<(), Failure> {
         let act_on = |name: &String| {
-            let vps = NameArguments { name: name.clone(), host: self.host.clone() };
-            act(&VpsWaitArguments { vps, wait: self.wait })
+            let server = NameArguments { name: name.clone(), host: self.host.clone() };
+            act(&ServerWaitArguments { server, wait: self.wait })
         };
         if let [name] = self.names.as_slice() {
             return act_on(name);

@@ -1,7 +1,7 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
 use api_types::compute::{
-    Encrypt, Fence, Follows, PatchTunnels, PatchVpsNetwork, PostVpsNetwork, Tunnel, Tunnels, VpsNetwork,
+    Encrypt, Fence, Follows, PatchTunnels, PatchServerNetwork, PostServerNetwork, Tunnel, Tunnels, ServerNetwork,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::ReachRule;
@@ -12,7 +12,7 @@ use crate::print::plain;
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
 
-const TABLE: Table<VpsNetwork, 16> = Table {
+const TABLE: Table<ServerNetwork, 16> = Table {
     headings: [
         "NAME",
         "RANGE",
@@ -191,14 +191,14 @@ pub struct Policy {
 }
 
 impl Policy {
-    fn form(&self) -> PatchVpsNetwork {
-        PatchVpsNetwork {
+    fn form(&self) -> PatchServerNetwork {
+        PatchServerNetwork {
             give: self.give.clone(),
             on_move: self.on_move.clone(),
             open_to: without_empty(self.open_to.as_ref()),
             offered_to: without_empty(self.offer_to.as_ref()),
             reaches_console: is_on(&self.reach_console),
-            ..PatchVpsNetwork::default()
+            ..PatchServerNetwork::default()
         }
     }
 }
@@ -234,7 +234,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             stop_reaching,
             policy,
         } => {
-            let form = PatchVpsNetwork {
+            let form = PatchServerNetwork {
                 dns: without_empty(dns.as_ref()),
                 nat: is_on(nat),
                 span: is_on(span),
@@ -255,7 +255,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
-            let form = PatchVpsNetwork { decoys: Some(state == "on"), ..PatchVpsNetwork::default() };
+            let form = PatchServerNetwork { decoys: Some(state == "on"), ..PatchServerNetwork::default() };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("the decoys of {name} are {state}");
         }
@@ -311,8 +311,8 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         routed,
         policy,
     } = arguments;
-    let PatchVpsNetwork { give, open_to, offered_to, reaches_console, on_move, .. } = policy.form();
-    let form = PostVpsNetwork {
+    let PatchServerNetwork { give, open_to, offered_to, reaches_console, on_move, .. } = policy.form();
+    let form = PostServerNetwork {
         name: name.clone(),
         range: range.clone(),
         bridge: bridge.clone(),
@@ -351,8 +351,8 @@ fn add(arguments: &Add) -> Result<(), Failure> {
 }
 
 /// A role may change networks without being allowed to list them.
-fn listed(host: &Host, name: &str) -> Option<VpsNetwork> {
-    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "").ok()?;
+fn listed(host: &Host, name: &str) -> Option<ServerNetwork> {
+    let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").ok()?;
     networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name))
 }
 
@@ -368,7 +368,7 @@ fn changed_reaches(
     }
     let unknown =
         || Failure::Usage(format!("there is no network {}; see `palisade network list`", plain(name)));
-    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "")?;
+    let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "")?;
     let network = networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name));
     let mut reaches = network.ok_or_else(unknown)?.reaches;
     for opening in closed.iter().map(ReachRule::to_string) {
@@ -383,7 +383,7 @@ fn changed_reaches(
     Ok(Some(reaches))
 }
 
-fn print_reach(network: &VpsNetwork) {
+fn print_reach(network: &ServerNetwork) {
     let name = plain(&network.name);
     let closed = if network.nat { "the hosts and private networks" } else { "the hosts" };
     if network.reaches.is_empty() {
@@ -398,7 +398,7 @@ fn print_reach(network: &VpsNetwork) {
     }
 }
 
-fn print_following(network: &VpsNetwork) {
+fn print_following(network: &ServerNetwork) {
     let name = plain(&network.name);
     if let Some(hook) = &network.on_move {
         println!("an address follows its server once the hook {} has succeeded on its new host", plain(hook));
@@ -419,7 +419,7 @@ fn print_following(network: &VpsNetwork) {
     }
 }
 
-fn print_fence(network: &VpsNetwork) {
+fn print_fence(network: &ServerNetwork) {
     if network.fence == Fence::Gateway {
         println!("a replicated server stays on the network while its host hears the gateway");
     } else if network.fence == Fence::Majority {
@@ -438,7 +438,7 @@ fn print_fence(network: &VpsNetwork) {
     }
 }
 
-fn print_troubles(network: &VpsNetwork) {
+fn print_troubles(network: &ServerNetwork) {
     network.hook_errors.iter().for_each(|error| println!("{}", plain(error)));
     let reason = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
     for host in &network.not_routing {

@@ -1,7 +1,7 @@
 //! `palisade server ports`: who may reach which port of a virtual server, and who has done so.
 
 use api_types::compute::{
-    OtherPorts, PatchVpsPorts, PortVisitors, VisitedPort, Vps, VpsPortRule, VpsPortVisits, VpsPorts,
+    OtherPorts, PatchServerPorts, PortVisitors, VisitedPort, Server, ServerPortRule, ServerPortVisits, ServerPorts,
     WantedState,
 };
 use clap::{ArgGroup, Args};
@@ -15,7 +15,7 @@ use crate::{Failure, Host, output};
 /// The most addresses in a cell of the table. JSON has more.
 const MAX_NAMED: usize = 3;
 
-const RULES: Table<VpsPortRule, 2> = Table {
+const RULES: Table<ServerPortRule, 2> = Table {
     headings: ["PORTS", "OPEN TO"],
     row: |rule| {
         let from = if rule.from.is_empty() { "(closed)".to_owned() } else { rule.from.join(", ") };
@@ -34,7 +34,7 @@ const VISITS: Table<VisitedPort, 3> = Table {
 #[command(group = ArgGroup::new("named").multiple(true).args(["open", "close"]))]
 pub struct Arguments {
     #[command(flatten)]
-    vps: NameArguments,
+    server: NameArguments,
     /// Open these ports to the sources of --from, such as 22,443 or 69/udp or 8000-8099/tcp. A port
     /// without a protocol means TCP and UDP. Sources that were named before keep their access; a
     /// port that was open to everybody is narrowed to the named sources
@@ -60,9 +60,9 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    fn form(&self) -> PatchVpsPorts {
+    fn form(&self) -> PatchServerPorts {
         let closed = self.close_others.then_some(OtherPorts::Closed);
-        PatchVpsPorts {
+        PatchServerPorts {
             open: self.open.clone(),
             close: self.close.clone(),
             forget: self.forget.clone(),
@@ -77,23 +77,23 @@ fn path_of(name: &str) -> String {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let NameArguments { name, host } = &arguments.vps;
+    let NameArguments { name, host } = &arguments.server;
     let form = arguments.form();
-    if form == PatchVpsPorts::default() {
+    if form == PatchServerPorts::default() {
         return show(host, name);
     }
     submit(host, "PATCH", &path_of(name), &form)?;
-    let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
-    output::set("ports", &vps.ports);
-    print_rules(&vps.ports.rules, &vps.ports.others);
-    if vps.wanted == WantedState::Running {
+    let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    output::set("ports", &server.ports);
+    print_rules(&server.ports.rules, &server.ports.others);
+    if server.wanted == WantedState::Running {
         display::wait_until_settled(host, name)?;
     }
     Ok(())
 }
 
 fn show(host: &Host, name: &str) -> Result<(), Failure> {
-    let ports: Received<VpsPorts> = get(host, &path_of(name))?;
+    let ports: Received<ServerPorts> = get(host, &path_of(name))?;
     if output::is_json() {
         output::indented(&ports);
         return Ok(());
@@ -107,16 +107,16 @@ fn show(host: &Host, name: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print_rules(rules: &[VpsPortRule], others: &OtherPorts) {
+fn print_rules(rules: &[ServerPortRule], others: &OtherPorts) {
     let from = if *others == OtherPorts::Closed { Vec::new() } else { vec!["everybody".to_owned()] };
     let ports = if rules.is_empty() { "all" } else { "others" };
     let mut rows = rules.to_vec();
-    rows.push(VpsPortRule { ports: ports.to_owned(), from });
+    rows.push(ServerPortRule { ports: ports.to_owned(), from });
     RULES.print_text(&rows);
     println!("SIP, RTP, ICMP, answers to its own connections and what its certificate needs always pass");
 }
 
-fn print_visits(name: &str, visits: &VpsPortVisits) {
+fn print_visits(name: &str, visits: &ServerPortVisits) {
     let period = format_seconds(visits.watched_seconds.into());
     if visits.ports.is_empty() {
         println!("no other port was reached in the last {period}");
@@ -146,7 +146,7 @@ fn visitors_cell(visitors: &PortVisitors) -> String {
 }
 
 /// The ports at which the server answers everybody, with the command that closes them.
-fn exposed_text(name: &str, visits: &VpsPortVisits) -> Option<String> {
+fn exposed_text(name: &str, visits: &ServerPortVisits) -> Option<String> {
     let ports = Vec::from_iter(visits.ports.iter().filter(|port| port.exposed).map(|port| plain(&port.port)));
     (!ports.is_empty()).then(|| {
         let command = format!("palisade server ports {} --close {}", plain(name), ports.join(","));
@@ -155,33 +155,33 @@ fn exposed_text(name: &str, visits: &VpsPortVisits) -> Option<String> {
 }
 
 /// What the filter of a server has seen; `None` if that is unknown.
-pub(super) fn visits_of(host: &Host, vps: &Vps) -> Option<VpsPortVisits> {
-    get::<VpsPorts>(host, &path_of(&vps.id)).ok()?.visits
+pub(super) fn visits_of(host: &Host, server: &Server) -> Option<ServerPortVisits> {
+    get::<ServerPorts>(host, &path_of(&server.id)).ok()?.visits
 }
 
 /// The rows of `server show`.
-pub(super) fn rows(vps: &Vps, visits: Option<&VpsPortVisits>) -> Vec<(&'static str, String)> {
-    let mut parts = Vec::from_iter(vps.ports.rules.iter().map(|rule| match rule.from.as_slice() {
+pub(super) fn rows(server: &Server, visits: Option<&ServerPortVisits>) -> Vec<(&'static str, String)> {
+    let mut parts = Vec::from_iter(server.ports.rules.iter().map(|rule| match rule.from.as_slice() {
         [] => format!("{} closed", plain(&rule.ports)),
         from => format!("{} open to {}", plain(&rule.ports), plain(&from.join(", "))),
     }));
     let rest = if parts.is_empty() { "all" } else { "others" };
-    match vps.ports.others {
+    match server.ports.others {
         OtherPorts::Closed => parts.push(format!("{rest} closed, except for calls")),
         OtherPorts::Open => parts.push(format!(
             "{rest} open to everybody; to close all but those for calls: palisade server ports {} --close-others",
-            plain(&vps.name)
+            plain(&server.name)
         )),
         OtherPorts::Other(_) => {}
     }
-    let exposed = visits.and_then(|visits| exposed_text(&vps.name, visits));
+    let exposed = visits.and_then(|visits| exposed_text(&server.name, visits));
     vec![("ports", parts.join("; ")), ("anyone reaches", exposed.unwrap_or_default())]
 }
 
 /// Says of a new server that it has no open port, before its owner looks for the fault elsewhere.
-pub(super) fn print_if_all_closed(vps: &Vps) {
-    if vps.ports.others == OtherPorts::Closed && vps.ports.rules.is_empty() {
-        let name = plain(&vps.name);
+pub(super) fn print_if_all_closed(server: &Server) {
+    if server.ports.others == OtherPorts::Closed && server.ports.rules.is_empty() {
+        let name = plain(&server.name);
         println!("only calls reach it; for SSH: palisade server ports {name} --open 22 --from NETWORK");
     }
 }

@@ -1,36 +1,36 @@
 //! `palisade server start`, `stop` and `restart`.
 
-use api_types::compute::{PostVpsStop, ServerState, VpsTaskStarted};
+use api_types::compute::{PostServerStop, ServerState, StartedTask};
 
 use super::idle::{self, IdleArguments, WhenIdle};
-use super::vps::VpsWaitArguments;
+use super::server::ServerWaitArguments;
 use super::{NameArguments, display, submit_empty};
 use crate::Failure;
 use crate::requests::send;
 
-pub(super) fn start(target: &VpsWaitArguments) -> Result<(), Failure> {
-    submit_empty(&target.vps.host, "POST", &target.path("start"))?;
+pub(super) fn start(target: &ServerWaitArguments) -> Result<(), Failure> {
+    submit_empty(&target.server.host, "POST", &target.path("start"))?;
     wait_for_start_or_stop(target, "start")
 }
 
 /// Only a stop that waits for calls has a task.
-pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u32>, idle: WhenIdle) -> Result<(), Failure> {
+pub(super) fn stop(target: &ServerWaitArguments, grace: Option<u32>, idle: WhenIdle) -> Result<(), Failure> {
     let form =
-        PostVpsStop { grace_seconds: grace, when_idle: idle.when_idle, deadline_seconds: idle.deadline };
-    let answer: VpsTaskStarted = send(&target.vps.host, "POST", &target.path("stop"), &form)?;
+        PostServerStop { grace_seconds: grace, when_idle: idle.when_idle, deadline_seconds: idle.deadline };
+    let answer: StartedTask = send(&target.server.host, "POST", &target.path("stop"), &form)?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "stop");
     }
-    let Some(task) = target.wait.wait_for_task(&target.vps.host, &answer)? else { return Ok(()) };
+    let Some(task) = target.wait.wait_for_task(&target.server.host, &answer)? else { return Ok(()) };
     wait_for_start_or_stop(target, "stop")?;
     idle::print_outcome(&task);
     Ok(())
 }
 
 /// A server that is switched off is only started, which needs no task.
-pub(super) fn restart(target: &VpsWaitArguments, idle: IdleArguments) -> Result<(), Failure> {
-    let host = &target.vps.host;
-    let answer: VpsTaskStarted = send(host, "POST", &target.path("restart"), &idle.form())?;
+pub(super) fn restart(target: &ServerWaitArguments, idle: IdleArguments) -> Result<(), Failure> {
+    let host = &target.server.host;
+    let answer: StartedTask = send(host, "POST", &target.path("restart"), &idle.form())?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");
     }
@@ -41,19 +41,19 @@ pub(super) fn restart(target: &VpsWaitArguments, idle: IdleArguments) -> Result<
 }
 
 fn wait_for_start_or_stop(
-    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
+    ServerWaitArguments { server: NameArguments { name, host }, wait }: &ServerWaitArguments,
     verb: &str,
 ) -> Result<(), Failure> {
     if wait.no_wait {
         println!("{name} is to {verb}");
         return Ok(());
     }
-    let vps = display::wait_until_settled(host, name)?;
-    match &vps.last_stop {
-        Some(stop) if vps.state == ServerState::Stopped => {
+    let server = display::wait_until_settled(host, name)?;
+    match &server.last_stop {
+        Some(stop) if server.state == ServerState::Stopped => {
             println!("{name} has stopped {}", display::format_stop(stop))
         }
-        _ => println!("{}", display::format_location(&vps)),
+        _ => println!("{}", display::format_location(&server)),
     }
     Ok(())
 }

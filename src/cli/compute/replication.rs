@@ -62,7 +62,7 @@ impl Target {
         let form = PostLinkMeasure {
             to: self.to.clone(),
             to_site: self.to_site.clone(),
-            vps: job.vps.clone(),
+            servers: job.servers.clone(),
             partition: job.partition.clone(),
         };
         send(host, "POST", "/links/measure", &form)

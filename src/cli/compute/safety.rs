@@ -1,10 +1,10 @@
 //! A server's safety: the options of `server add` and `server set`, its rows in `server show`, and
 //! `server copy` and `server backup`.
 
-use api_types::compute::{Fence, PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, format_seconds};
+use api_types::compute::{Fence, PatchServer, RunsStarted, ServerSurvival, SurvivalFate, Server, format_seconds};
 use clap::Args;
 
-use super::vps::VpsWaitArguments;
+use super::server::ServerWaitArguments;
 use super::{resource_path, schedule, short_id, text_or_empty, word};
 use crate::Failure;
 use crate::requests::send_empty;
@@ -35,12 +35,12 @@ pub(super) struct Safety {
 }
 
 impl Safety {
-    pub(super) fn add_to(&self, form: PatchVps) -> PatchVps {
+    pub(super) fn add_to(&self, form: PatchServer) -> PatchServer {
         let names = |typed: &Option<Vec<String>>| {
             let all = typed.as_ref()?.iter().map(|name| name.trim());
             Some(all.filter(|name| !["", "none"].contains(name)).map(str::to_owned).collect())
         };
-        PatchVps {
+        PatchServer {
             copy_every: self.copy_every.clone(),
             failover: word(&self.failover),
             backup: self.backup.clone(),
@@ -56,8 +56,8 @@ impl Safety {
 }
 
 /// Runs the jobs of one kind for a server. The `verb` is replicate or backup.
-pub(super) fn copy_now(target: &VpsWaitArguments, verb: &str) -> Result<(), Failure> {
-    let host = &target.vps.host;
+pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), Failure> {
+    let host = &target.server.host;
     let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
     let ends = started.runs.iter().map(|own| {
         if target.wait.no_wait {
@@ -91,22 +91,22 @@ fn outcome_text(own: &ServerSurvival) -> String {
     }
 }
 
-fn fence_text(vps: &Vps) -> String {
-    match &vps.fence {
+fn fence_text(server: &Server) -> String {
+    match &server.fence {
         Some(Fence::Gateway) => {
             "gateway: it stays on the network while its host hears the gateway".to_owned()
         }
         Some(Fence::Majority) => format!(
             "majority: it leaves the network when its host loses the majority and its standbys, since {}",
-            text_or_empty(vps.fence_detail.as_ref())
+            text_or_empty(server.fence_detail.as_ref())
         ),
         other => text_or_empty(other.as_ref()),
     }
 }
 
 /// The rows of `server show`.
-pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
-    let own = &vps.safety;
+pub(super) fn rows(server: &Server, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
+    let own = &server.safety;
     let settings = [
         ("replication every", own.copy_every.as_str()),
         ("failover", own.failover.as_str()),
@@ -116,14 +116,14 @@ pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'stati
     let copied = own
         .copied_every_minutes
         .map(|minutes| format!("every {}", format_seconds(u64::from(minutes) * 60)));
-    let asked = vps.answers_standbys.map(|answers| {
+    let asked = server.answers_standbys.map(|answers| {
         format!("it {} on the phones' network", if answers { "answers" } else { "is silent" })
     });
     vec![
         ("if its host dies", survival.map(outcome_text).unwrap_or_default()),
-        ("fence", fence_text(vps)),
+        ("fence", fence_text(server)),
         ("standbys find", asked.unwrap_or_default()),
-        ("backup tested", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
+        ("backup tested", server.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
         (
             "own safety",
             plain(&Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", ")),

@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use api_types::compute::{
     CheckState, PatchSchedule, PostSchedule, Run, RunStarted, RunState, RunWithTasks, Schedule, ScheduleKind,
-    SyncKind, TaskState, VpsTask,
+    SyncKind, TaskState, Task,
 };
 use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
@@ -33,7 +33,7 @@ const BACKUP_JOB_TABLE: Table<Schedule, 7> = Table {
             plain(&job.name),
             format_target(job),
             format_interval(job),
-            job.vps.len().to_string(),
+            job.servers.len().to_string(),
             format_next_run(job),
             last,
             format_warnings(job),
@@ -68,7 +68,7 @@ const RUN_TABLE: Table<Run, 7> = Table {
     empty: "no runs yet",
 };
 
-const COPY_TASK_TABLE: Table<VpsTask, 9> = Table {
+const COPY_TASK_TABLE: Table<Task, 9> = Table {
     headings: ["SERVER", "SYNC", "STATE", "ADDRESS", "MEMORY", "TEMPLATE", "DATA", "RATE", "TOOK"],
     row: |task| {
         let sync = match task.sync {
@@ -102,8 +102,8 @@ pub struct Options {
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     /// The job's servers [default: all, including future ones]
-    #[arg(long = "servers", value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
-    vps: Option<Vec<String>>,
+    #[arg(id = "vps", long = "servers", value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
+    servers: Option<Vec<String>>,
     /// Include all servers of this customer
     #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
@@ -118,7 +118,7 @@ impl Options {
             every_minutes: every,
             at: self.at.clone(),
             time_zone: self.time_zone.clone(),
-            vps: self.vps.clone(),
+            servers: self.servers.clone(),
             partition: self.partition.clone(),
             limit_mbps: self.limit_mbps,
             ..PostSchedule::default()
@@ -301,7 +301,7 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
 #[derive(Deserialize)]
 struct ChosenRun {
     run: Run,
-    tasks: Vec<Received<VpsTask>>,
+    tasks: Vec<Received<Task>>,
 }
 
 /// The JSON result of `show`.
@@ -309,7 +309,7 @@ struct ChosenRun {
 struct ShownJob<'a> {
     job: &'a Received<Schedule>,
     runs: &'a [Received<Run>],
-    tasks: &'a [Received<VpsTask>],
+    tasks: &'a [Received<Task>],
 }
 
 fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Result<(), Failure> {
@@ -323,7 +323,7 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
         output::indented(&ShownJob { job: &job, runs: &runs, tasks: &tasks });
         return Ok(());
     }
-    let servers: Vec<String> = job.vps.iter().map(|vps| plain(&vps.name)).collect();
+    let servers: Vec<String> = job.servers.iter().map(|server| plain(&server.name)).collect();
     print_name_value_rows(&[
         ("job", plain(&job.name)),
         ("to", format_target(&job)),
@@ -345,7 +345,7 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
     Ok(())
 }
 
-fn print_run(run: &Run, tasks: &[VpsTask]) {
+fn print_run(run: &Run, tasks: &[Task]) {
     let (id, state) = (short_id(&run.id), underscores_to_spaces(&run.state));
     println!("run {id}: {state}, {} in {}", format_bytes(run.bytes), format_millis(run.duration_ms));
     let routine =

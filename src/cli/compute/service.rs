@@ -2,7 +2,7 @@
 //! `server phones`.
 
 use api_types::compute::{
-    FailingAccount, PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, format_seconds,
+    FailingAccount, PatchServer, Phone, PhoneList, Service, Trunks, Server, WantedState, format_seconds,
 };
 use clap::Args;
 use log_format::event::HealthCheckSetting;
@@ -76,8 +76,8 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    pub(super) fn add_to(&self, form: PatchVps) -> PatchVps {
-        PatchVps {
+    pub(super) fn add_to(&self, form: PatchServer) -> PatchServer {
+        PatchServer {
             check: self.check.as_ref().map(ToString::to_string),
             restart_when_silent: is_on(&self.restart_when_silent),
             ..form
@@ -115,27 +115,27 @@ pub(super) fn list_phones(
 }
 
 /// The rows of `server show` for a server's service and its endings.
-pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
-    let restarts = if vps.restart_when_silent { ", restarted when silent" } else { "" };
-    let check = format!("{}{restarts}", plain(&vps.check));
+pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
+    let restarts = if server.restart_when_silent { ", restarted when silent" } else { "" };
+    let check = format!("{}{restarts}", plain(&server.check));
     let mut rows =
-        Vec::from_iter((vps.wanted == WantedState::Running).then(|| ("service", describe(&vps.service))));
+        Vec::from_iter((server.wanted == WantedState::Running).then(|| ("service", describe(&server.service))));
     rows.extend(
-        vps.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
+        server.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
-    rows.extend(vps.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
-    rows.extend(vps.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
-    rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::describe(&vps.forwards))));
+    rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
+    rows.extend(server.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
+    rows.extend((!server.forwards.is_empty()).then(|| ("forwards", super::forwards::describe(&server.forwards))));
     rows.extend(
-        (!vps.certificate_names.is_empty())
-            .then(|| ("certificate", plain(&vps.certificate_names.join(", ")))),
+        (!server.certificate_names.is_empty())
+            .then(|| ("certificate", plain(&server.certificate_names.join(", ")))),
     );
-    rows.extend(vps.lost.iter().flat_map(|own| &own.details).map(|detail| ("lacks", plain(detail))));
-    let (name, failing) = (plain(&vps.name), vps.service.failing_accounts);
+    rows.extend(server.lost.iter().flat_map(|own| &own.details).map(|detail| ("lacks", plain(detail))));
+    let (name, failing) = (plain(&server.name), server.service.failing_accounts);
     rows.extend((0 < failing).then(|| {
         ("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`"))
     }));
-    rows.extend(vps.service.recent_calls.iter().filter(|recent| 0 < recent.calls).map(|recent| {
+    rows.extend(server.service.recent_calls.iter().filter(|recent| 0 < recent.calls).map(|recent| {
         let calls = counted(recent.calls.into(), "call", "calls");
         (
             "last hour",
@@ -145,9 +145,9 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
             ),
         )
     }));
-    rows.extend(vps.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));
-    rows.extend(vps.service.longest_registration_seconds.map(|seconds| ("phones away", time_away(seconds))));
-    rows.extend(vps.service.trunks.iter().map(|trunk| {
+    rows.extend(server.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));
+    rows.extend(server.service.longest_registration_seconds.map(|seconds| ("phones away", time_away(seconds))));
+    rows.extend(server.service.trunks.iter().map(|trunk| {
         let status = trunk.status.map(|status| format!(" with {status}")).unwrap_or_default();
         (
             "trunk",
@@ -159,10 +159,10 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
             )),
         )
     }));
-    rows.extend((vps.trunks != Trunks::On).then(|| ("trunks", plain(vps.trunks.as_str()))));
-    rows.extend(super::calls::toll_rows(vps));
+    rows.extend((server.trunks != Trunks::On).then(|| ("trunks", plain(server.trunks.as_str()))));
+    rows.extend(super::calls::toll_rows(server));
     rows.extend((check != "auto").then_some(("check", check)));
-    if let Some(endings) = &vps.endings {
+    if let Some(endings) = &server.endings {
         let (count, at) = (counted(endings.count.into(), "time", "times"), format_time(&endings.at));
         rows.push(("ended", format!("{count} by itself, last at {at}: {}", plain(&endings.cause))));
         rows.extend(endings.last_output.iter().map(|line| ("last output", plain(line))));

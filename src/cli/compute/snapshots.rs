@@ -2,10 +2,10 @@
 
 use std::io::IsTerminal;
 
-use api_types::compute::{PostVpsRollback, PostVpsSnapshot, TaskStep, VpsTask};
+use api_types::compute::{PostServerRollback, PostServerSnapshot, TaskStep, Task};
 use clap::Subcommand;
 
-use super::vps::VpsWaitArguments;
+use super::server::ServerWaitArguments;
 use super::{NameArguments, display, submit_empty, tasks, text_or_empty};
 use crate::client::{escaped, named};
 use crate::{Failure, Host};
@@ -19,7 +19,7 @@ pub enum Command {
     /// seconds. A failed `after` is repeated until it succeeds.
     Snapshot {
         #[command(flatten)]
-        target: VpsWaitArguments,
+        target: ServerWaitArguments,
         /// The snapshot's name, such as before-upgrade
         #[arg(value_parser = named)]
         label: String,
@@ -30,7 +30,7 @@ pub enum Command {
     /// Roll a server back to a snapshot. Its present data is kept as another snapshot
     Rollback {
         #[command(flatten)]
-        target: VpsWaitArguments,
+        target: ServerWaitArguments,
         /// The label of a snapshot, or the id of a recovery point or a backup
         #[arg(value_parser = named)]
         label: String,
@@ -43,19 +43,19 @@ pub enum Command {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Snapshot { target, label, remove: true } => {
-            let NameArguments { name, host } = &target.vps;
+            let NameArguments { name, host } = &target.server;
             submit_empty(host, "DELETE", &target.path(&format!("snapshots/{}", escaped(label))))?;
             println!("removed the snapshot {label} of {name}");
         }
         Command::Snapshot { target, label, remove: false } => {
-            if target.start_task("snapshots", &PostVpsSnapshot { label: label.clone() })?.is_some() {
-                println!("took the snapshot {label} of {}", target.vps.name);
+            if target.start_task("snapshots", &PostServerSnapshot { label: label.clone() })?.is_some() {
+                println!("took the snapshot {label} of {}", target.server.name);
             }
         }
         Command::Rollback { target, label, yes } => {
-            confirm_rollback(&target.vps.name, label, *yes)?;
-            if let Some(task) = target.start_task("rollback", &PostVpsRollback { to: label.clone() })? {
-                print_rollback(&target.vps.host, &task)?;
+            confirm_rollback(&target.server.name, label, *yes)?;
+            if let Some(task) = target.start_task("rollback", &PostServerRollback { to: label.clone() })? {
+                print_rollback(&target.server.host, &task)?;
             }
         }
     }
@@ -80,7 +80,7 @@ pub(super) fn confirm(warning: &str) -> Result<(), Failure> {
     is_yes.then_some(()).ok_or_else(|| Failure::Refused("nothing was changed".to_owned()))
 }
 
-pub(super) fn print_rollback(host: &Host, task: &VpsTask) -> Result<(), Failure> {
+pub(super) fn print_rollback(host: &Host, task: &Task) -> Result<(), Failure> {
     let name = tasks::server_name(task);
     match task.steps.contains(&TaskStep::LastSnapshot) {
         true => println!(

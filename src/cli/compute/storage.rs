@@ -10,7 +10,7 @@ use anyhow::{Context, anyhow};
 use api_types::cluster::HostName;
 use api_types::compute::{
     HostStorage, PatchPool, Pool, PoolKind, PostPool, PostPoolReplace, PostPoolScrub, Template, TemplateList,
-    VpsTaskStarted,
+    StartedTask,
 };
 use clap::{Args, Subcommand};
 use config::Config;
@@ -237,7 +237,7 @@ fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
 }
 
 /// Waits for a task on a pool, and prints what it has `done` on which host.
-fn wait_and_print(wait: &Wait, host: &Host, started: &VpsTaskStarted, done: &str) -> Result<(), Failure> {
+fn wait_and_print(wait: &Wait, host: &Host, started: &StartedTask, done: &str) -> Result<(), Failure> {
     let task = wait.wait_for_task(host, started)?;
     task.iter().for_each(|task| println!("{done} on {}", plain(&task.host.name)));
     Ok(())

@@ -2,7 +2,7 @@
 //! host.
 
 use api_types::compute::{
-    PostHostTakeover, PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle, Vps, VpsTask, VpsTaskStarted,
+    PostHostTakeover, PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle, Server, Task, StartedTask,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::idle::{self, IdleArguments};
 use super::multiple_servers::ServerListArguments;
 use super::tasks::Wait;
-use super::vps::VpsWaitArguments;
+use super::server::ServerWaitArguments;
 use super::{List, move_warnings, resource_path, display, submit_empty, tasks, text_or_empty, whole_host};
 use crate::requests::{get, send};
 use crate::client::named;
@@ -83,7 +83,7 @@ pub enum Command {
     /// takeover would work
     Drill {
         #[command(flatten)]
-        target: VpsWaitArguments,
+        target: ServerWaitArguments,
         /// The host with the recovery point
         #[arg(long, value_name = "HOST")]
         on: String,
@@ -120,8 +120,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 .iter()
                 .try_for_each(|point| submit_empty(host, "DELETE", &resource_path("points", point)))?;
             display::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
-            let vps: Vps = get(host, &format!("{path}?usage=false"))?;
-            if let Some(recovery) = vps.recovery.as_ref().filter(|_| *format == Format::Text) {
+            let server: Server = get(host, &format!("{path}?usage=false"))?;
+            if let Some(recovery) = server.recovery.as_ref().filter(|_| *format == Format::Text) {
                 println!(
                     "\nnewest recovery point on another host: {}",
                     display::format_recovery_status(recovery)
@@ -131,15 +131,15 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Move { servers, to, pool, live, idle } => {
             let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
-            let form = PostVpsMove {
+            let form = PostServerMove {
                 to: to.clone().unwrap_or_default(),
                 pool: pool.clone(),
                 live: *live,
                 when_idle: if *live { None } else { when_idle },
                 deadline_seconds,
             };
-            servers.each(|VpsWaitArguments { vps, wait }| {
-                move_to_other_host(&vps.host, &vps.name, "move", &form, *wait)
+            servers.each(|ServerWaitArguments { server, wait }| {
+                move_to_other_host(&server.host, &server.name, "move", &form, *wait)
             })
         }
         Command::Failback { all_of: Some(of), idle, caller: HostAndWait { host, wait }, .. } => {
@@ -159,7 +159,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             whole_host::run(host, of, "takeover", &form, *wait)
         }
         Command::Takeover { name, to, point, reason, force, caller: HostAndWait { host, wait }, .. } => {
-            let form = PostVpsTakeover {
+            let form = PostServerTakeover {
                 to: to.clone(),
                 point: point.clone(),
                 source_is_off: *force,
@@ -169,7 +169,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Drill { target, on } => {
             target
-                .start_task("drill", &PostVpsTarget { to: on.clone() })?
+                .start_task("drill", &PostServerTarget { to: on.clone() })?
                 .iter()
                 .for_each(print_test_boot_result);
             Ok(())
@@ -198,9 +198,9 @@ fn move_to_other_host(
     Ok(())
 }
 
-fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Result<(), Failure> {
+fn take_over(host: &Host, name: &str, form: &PostServerTakeover, wait: Wait) -> Result<(), Failure> {
     move_warnings::confirm_server(host, name)?;
-    let started: VpsTaskStarted =
+    let started: StartedTask =
         send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else {
         let id = started.task.unwrap_or_default();
@@ -224,10 +224,10 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
         _ if task.address.is_none() => {}
         _ => println!("it has the MAC address of its recovery point"),
     }
-    let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
-    let name = plain(&vps.name);
+    let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    let name = plain(&server.name);
     println!("to go back with all new data: palisade server failback {name}");
-    if let Some(hosts) = display::format_copy_hosts(&vps) {
+    if let Some(hosts) = display::format_copy_hosts(&server) {
         println!("it is now replicated to {hosts}");
     } else {
         println!("to protect it meanwhile: palisade server set {name} --copy-every 5m");
@@ -236,7 +236,7 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
 }
 
 /// Prints the result of a test boot of a recovery point or backup.
-pub(super) fn print_test_boot_result(task: &VpsTask) {
+pub(super) fn print_test_boot_result(task: &Task) {
     let sip = if task.answers_sip == Some(true) {
         "answered SIP"
     } else {

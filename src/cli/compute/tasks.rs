@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use api_types::compute::{
-    TaskKind, TaskState, TransferRate, VpsProblem, VpsProblemCode, VpsTask, VpsTaskStarted,
+    TaskKind, TaskState, TransferRate, ServerProblem, ServerProblemCode, Task, StartedTask,
 };
 use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
@@ -30,10 +30,10 @@ const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(20), Du
 /// How many polls in a row may fail before a command stops waiting. The host may be restarting.
 const MAX_FAILED_POLLS: u32 = 60;
 
-const TABLE: Table<VpsTask, 7> = Table {
+const TABLE: Table<Task, 7> = Table {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
-        let of = task.vps.as_ref().map(|vps| &vps.name).or(task.image.as_ref()).or(task.repository.as_ref());
+        let of = task.server.as_ref().map(|server| &server.name).or(task.image.as_ref()).or(task.repository.as_ref());
         let of = plain(of.unwrap_or(&task.pool));
 
         [
@@ -57,8 +57,8 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// List only the tasks of these virtual servers
-    #[arg(long = "servers", value_name = "A,B", value_delimiter = ',')]
-    vps: Vec<String>,
+    #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',')]
+    servers: Vec<String>,
     /// List at most N tasks, or N for each of --servers: running ones first, then the newest
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u8).range(1..=200))]
     limit: u8,
@@ -93,10 +93,10 @@ pub struct Wait {
     pub(super) no_wait: bool,
 }
 
-pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { command, servers, limit, list }: &Arguments) -> Result<(), Failure> {
     match command {
         None => {
-            let tasks = of_servers(vps, |of| get_items(&list.host, &format!("/vps-tasks?per={limit}{of}")))?;
+            let tasks = of_servers(servers, |of| get_items(&list.host, &format!("/vps-tasks?per={limit}{of}")))?;
             TABLE.print(&tasks, list.format);
         }
         Some(Command::Show(TaskArguments { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
@@ -116,7 +116,7 @@ pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Fa
     Ok(())
 }
 
-fn show(task: &VpsTask) {
+fn show(task: &Task) {
     if output::is_json() {
         return output::indented(task);
     }
@@ -142,14 +142,14 @@ fn show(task: &VpsTask) {
 }
 
 /// How many phones are back; empty if the task has interrupted none.
-fn format_phones(task: &VpsTask) -> String {
+fn format_phones(task: &Task) -> String {
     let so_far = if task.awaits_phones { "so far, " } else { "" };
     task.phones_back.as_ref().map(|count| format!("{so_far}{}", plain(&count.detail))).unwrap_or_default()
 }
 
 /// The name of a task's server; empty if it has none.
-pub(super) fn server_name(task: &VpsTask) -> String {
-    text_or_empty(task.vps.as_ref().map(|vps| &vps.name))
+pub(super) fn server_name(task: &Task) -> String {
+    text_or_empty(task.server.as_ref().map(|server| &server.name))
 }
 
 /// Formats a transfer rate in Mbps; `None` gives an empty string.
@@ -158,7 +158,7 @@ pub(super) fn format_rate(rate: Option<&TransferRate>) -> String {
 }
 
 /// Formats a task's details on one line: its current step, bytes copied, rate and any problem.
-pub(super) fn format_task_detail(task: &VpsTask) -> String {
+pub(super) fn format_task_detail(task: &Task) -> String {
     if let Some(wait) = idle::format_task_wait(task) {
         return wait;
     }
@@ -189,7 +189,7 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
 }
 
 /// What a task waits for, if that may take long: calls, or the end of a lease.
-pub(super) fn format_long_wait(task: &VpsTask) -> Option<String> {
+pub(super) fn format_long_wait(task: &Task) -> Option<String> {
     let lease = task.waits_for.as_ref().filter(|_| task.kind == TaskKind::Takeover).map(|wait| plain(wait));
     idle::format_task_wait(task).or(lease)
 }
@@ -224,7 +224,7 @@ impl From<String> for Status {
 }
 
 impl Status {
-    pub(super) fn of(what: &str, task: &VpsTask) -> Self {
+    pub(super) fn of(what: &str, task: &Task) -> Self {
         let step = text_or_empty(task.steps.get(task.steps_done)).replace('_', " ");
         let warning = task.rate.as_ref().and_then(|rate| rate.warning.as_ref());
         let is_plain = task.state == TaskState::Running
@@ -276,9 +276,9 @@ pub(super) fn poll<T: DeserializeOwned>(
 }
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
-pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
+pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failure> {
     let mut notes = PrintedWaits::default();
-    let waiting = |task: &VpsTask| {
+    let waiting = |task: &Task| {
         format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));
         (task.state == TaskState::Running).then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
     };
@@ -289,7 +289,7 @@ pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Fai
 }
 
 /// The answer that has started a task has its state of that moment, and is the command's result.
-fn update_started(task: &VpsTask) {
+fn update_started(task: &Task) {
     #[derive(Deserialize)]
     struct Started {
         task: String,
@@ -297,7 +297,7 @@ fn update_started(task: &VpsTask) {
     #[derive(Serialize)]
     struct Ended<'a> {
         state: &'a TaskState,
-        problem: Option<&'a VpsProblem>,
+        problem: Option<&'a ServerProblem>,
     }
     let mut is_started = false;
     output::update(|result| is_started = Started::deserialize(&*result).is_ok_and(|own| own.task == task.id));
@@ -307,7 +307,7 @@ fn update_started(task: &VpsTask) {
 }
 
 /// The error of a task that has failed or was cancelled.
-pub(super) fn require_success(task: &VpsTask) -> Result<(), Failure> {
+pub(super) fn require_success(task: &Task) -> Result<(), Failure> {
     let (problem, id) = (problem_text(task.problem.as_ref()), short_id(&task.id));
     match (&task.state, task.problem.as_ref().map(|problem| &problem.code)) {
         (TaskState::Completed, _) => Ok(()),
@@ -318,8 +318,8 @@ pub(super) fn require_success(task: &VpsTask) -> Result<(), Failure> {
             Err(anyhow!("the restore test of {} failed: {problem}", server_name(task)).into())
         }
         _ if task.kind == TaskKind::Rollback => Err(anyhow!("task {id} failed: {problem}").into()),
-        (_, Some(VpsProblemCode::Invalid)) => Err(Failure::Usage(problem)),
-        (_, Some(VpsProblemCode::Missing)) => Err(Failure::Refused(problem)),
+        (_, Some(ServerProblemCode::Invalid)) => Err(Failure::Usage(problem)),
+        (_, Some(ServerProblemCode::Missing)) => Err(Failure::Refused(problem)),
         _ if task.kind == TaskKind::TidyRepository => {
             Err(anyhow!("the repository cannot be used: {problem}").into())
         }
@@ -332,8 +332,8 @@ impl Wait {
     pub(super) fn wait_for_task(
         self,
         host: &Host,
-        started: &VpsTaskStarted,
-    ) -> Result<Option<VpsTask>, Failure> {
+        started: &StartedTask,
+    ) -> Result<Option<Task>, Failure> {
         let id = started.task.as_deref().unwrap_or("-");
         if self.no_wait {
             println!("started task {}", short_id(id));

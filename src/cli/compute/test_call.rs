@@ -1,6 +1,6 @@
 //! `palisade server test-call`: calls a server's echo, or chooses the account for that.
 
-use api_types::compute::{PutVpsTestCall, TestCall, TestCallMode, Vps, VpsTestCalls};
+use api_types::compute::{PutServerTestCall, TestCall, TestCallMode, Server, ServerTestCalls};
 use clap::Args;
 
 use super::{NameArguments, format_time, print_name_value_rows, resource_path, submit};
@@ -11,7 +11,7 @@ use crate::{Failure, Host, output, secret};
 #[derive(Args)]
 pub struct Arguments {
     #[command(flatten)]
-    vps: NameArguments,
+    server: NameArguments,
     /// Use this account from now on, such as 199 or 199@pbx.example.com. Give it no right to call out
     #[arg(long, value_name = "ACCOUNT", requires_all = ["echo", "password_stdin"])]
     account: Option<String>,
@@ -30,7 +30,7 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    fn form(&self) -> Result<Option<PutVpsTestCall>, Failure> {
+    fn form(&self) -> Result<Option<PutServerTestCall>, Failure> {
         let mode = if self.off {
             TestCallMode::Off
         } else if self.template {
@@ -41,7 +41,7 @@ impl Arguments {
             return Ok(None);
         };
         let password = self.password_stdin.then(secret::password).transpose()?;
-        Ok(Some(PutVpsTestCall {
+        Ok(Some(PutServerTestCall {
             mode,
             account: self.account.clone(),
             password,
@@ -55,7 +55,7 @@ fn path_of(name: &str) -> String {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let NameArguments { name, host } = &arguments.vps;
+    let NameArguments { name, host } = &arguments.server;
     if let Some(form) = arguments.form()? {
         submit(host, "PUT", &path_of(name), &form)?;
         output::set("mode", &form.mode);
@@ -92,8 +92,8 @@ fn stat_rows(call: &TestCall) -> Vec<(&'static str, String)> {
 }
 
 /// The rows of `server show`. An older host has none.
-pub(super) fn rows(host: &Host, vps: &Vps) -> Vec<(&'static str, String)> {
-    let Ok(calls) = get::<VpsTestCalls>(host, &path_of(&vps.id)) else { return Vec::new() };
+pub(super) fn rows(host: &Host, server: &Server) -> Vec<(&'static str, String)> {
+    let Ok(calls) = get::<ServerTestCalls>(host, &path_of(&server.id)) else { return Vec::new() };
     let describe = |call: TestCall| {
         let verdict = if call.works { "worked" } else { "failed" };
         format!("{verdict} at {}: {}", format_time(&call.at), plain(&call.detail))

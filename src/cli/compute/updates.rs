@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::anyhow;
 use api_types::List;
 use api_types::compute::{
-    Batch, BatchAction, BatchRow, BatchRowState, PostVpsBatch, TaskState, UpdateOutput, VpsName,
+    Batch, BatchAction, BatchRow, BatchRowState, PostServerBatch, TaskState, UpdateOutput, ServerName,
 };
 use clap::{ArgGroup, Args};
 use projections::decide::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
@@ -105,15 +105,15 @@ fn parse_timeout(typed: &str) -> Result<u32, String> {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let Arguments { names, at_once, deadline, timeout, no_wait, host, command, .. } = arguments;
-    let form = PostVpsBatch {
+    let form = PostServerBatch {
         action: BatchAction::Update,
-        vps: if names.is_empty() { switched_on(arguments)? } else { names.clone() },
+        servers: if names.is_empty() { switched_on(arguments)? } else { names.clone() },
         deadline_seconds: *deadline,
         command: command.clone(),
         packages: arguments.packages,
         at_once: *at_once,
         timeout_seconds: *timeout,
-        ..PostVpsBatch::default()
+        ..PostServerBatch::default()
     };
     let batch: Batch = send(host, "POST", "/vps-batches", &form)?;
     let (id, servers) = (short_id(&batch.id), counted(batch.total as u64, "server", "servers"));
@@ -126,7 +126,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 fn switched_on(Arguments { partition, pbx, host, .. }: &Arguments) -> Result<Vec<String>, Failure> {
     let filter = more_parameters(&[("partition", partition.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |which: &str| {
-        let names: List<VpsName> = get(host, &format!("/vps-names?{which}{filter}"))?;
+        let names: List<ServerName> = get(host, &format!("/vps-names?{which}{filter}"))?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|own| own.id)))
     };
     let (mut servers, stopped) = (ids("sort=name")?, BTreeSet::from_iter(ids("only=stopped")?));
@@ -163,8 +163,8 @@ pub(super) fn show(Show { id, output: name, cancel, list }: &Show) -> Result<(),
     follow(&list.host, id)
 }
 
-fn output_of(host: &Host, batch: &str, vps: &str) -> Result<UpdateOutput, Failure> {
-    get(host, &format!("{}/outputs/{}", resource_path("vps-batches", batch), escaped(vps)))
+fn output_of(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Failure> {
+    get(host, &format!("{}/outputs/{}", resource_path("vps-batches", batch), escaped(server)))
 }
 
 /// Prints each server as its turn ends. It fails unless all are updated.
@@ -183,7 +183,7 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
             let rows = rows_of(batch);
             rows.iter()
                 .filter(has_ended)
-                .filter(|row| told.insert(row.vps.id.clone()))
+                .filter(|row| told.insert(row.server.id.clone()))
                 .for_each(|row| print_item(host, id, row));
         }
         (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
@@ -201,7 +201,7 @@ fn progress_of(batch: &Batch) -> String {
     let at_work = batch.rows.iter().filter_map(|row| {
         Some(format!(
             "; {}: {}",
-            plain(&row.vps.name),
+            plain(&row.server.name),
             underscores_to_spaces(row.update.as_ref()?.step.as_ref()?)
         ))
     });
@@ -210,7 +210,7 @@ fn progress_of(batch: &Batch) -> String {
 
 fn print_item(host: &Host, batch: &str, row: &BatchRow) {
     clear_status_line();
-    let name = plain(&row.vps.name);
+    let name = plain(&row.server.name);
     if row.state == BatchRowState::Done {
         return println!("{name}: updated");
     }
@@ -220,7 +220,7 @@ fn print_item(host: &Host, batch: &str, row: &BatchRow) {
         .update
         .as_ref()
         .filter(|own| own.has_output)
-        .and_then(|_| output_of(host, batch, &row.vps.id).ok());
+        .and_then(|_| output_of(host, batch, &row.server.id).ok());
     let lines = printed.map(|own| own.lines).unwrap_or_default();
     lines
         .iter()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use api_types::List;
 use api_types::access::ProblemCode;
-use api_types::compute::{HostTasksStarted, SkippedVps, TaskState, VpsTask};
+use api_types::compute::{HostTasksStarted, SkippedServer, TaskState, Task};
 use serde::Serialize;
 
 use super::idle::OVERDUE;
@@ -64,15 +64,15 @@ pub(super) fn run(
 /// Says what becomes of each server, and returns the names of those for which the work has failed.
 pub(super) fn follow(
     host: &Host,
-    tasks: &mut [VpsTask],
-    skipped: &[SkippedVps],
+    tasks: &mut [Task],
+    skipped: &[SkippedServer],
     wait: Wait,
 ) -> Result<Vec<String>, Failure> {
-    for vps in skipped {
-        println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
+    for server in skipped {
+        println!("{} is left out: {}", plain(&server.name), plain(&server.detail));
     }
-    let should_run = skipped.iter().filter(|vps| vps.code != SkippedVps::SWITCHED_OFF);
-    let mut failed = Vec::from_iter(should_run.map(|vps| plain(&vps.name)));
+    let should_run = skipped.iter().filter(|server| server.code != SkippedServer::SWITCHED_OFF);
+    let mut failed = Vec::from_iter(should_run.map(|server| plain(&server.name)));
     if wait.no_wait {
         for task in &*tasks {
             let wait = tasks::format_long_wait(task).map(|wait| format!("; {wait}")).unwrap_or_default();
@@ -86,8 +86,8 @@ pub(super) fn follow(
     Ok(failed)
 }
 
-fn is_not_back_yet(vps: &SkippedVps) -> bool {
-    NOT_BACK_YET.contains(&vps.code.as_str().into())
+fn is_not_back_yet(server: &SkippedServer) -> bool {
+    NOT_BACK_YET.contains(&server.code.as_str().into())
 }
 
 /// Starts the tasks. While a host is not back yet, the request is repeated up to `repeats` times.
@@ -96,7 +96,7 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
     let request = || send::<HostTasksStarted>(host, "POST", path, form);
     let (mut all, mut notes) = (request()?, PrintedWaits::default());
     for _ in 0..repeats {
-        let Some(early) = all.skipped.iter().find(|vps| is_not_back_yet(vps)) else { break };
+        let Some(early) = all.skipped.iter().find(|server| is_not_back_yet(server)) else { break };
         let cause = plain(early.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
         notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
@@ -111,9 +111,9 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
 }
 
 /// Replaces each task with its state at its end.
-fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
+fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
     let (mut notes, mut lost) = (PrintedWaits::default(), None);
-    poll(host, TASK_LIST, |page: &List<VpsTask>| {
+    poll(host, TASK_LIST, |page: &List<Task>| {
         for task in all.iter_mut().filter(|task| task.state == TaskState::Running) {
             let listed = page.items.iter().find(|listed| listed.id == task.id).cloned();
             match listed.map_or_else(|| get(host, &resource_path("vps-tasks", &task.id)), Ok) {
@@ -135,12 +135,12 @@ fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
 }
 
 /// Prints one line about a task's server, and returns whether the task has done its work.
-fn print_result(host: &Host, task: &VpsTask) -> bool {
-    let id = task.vps.as_ref().map_or("-", |vps| &vps.id);
+fn print_result(host: &Host, task: &Task) -> bool {
+    let id = task.server.as_ref().map_or("-", |server| &server.id);
     let settled = tasks::require_success(task).and_then(|()| display::wait_until_settled(host, id));
     match &settled {
-        Ok(vps) if task.overdue => println!("{}; {OVERDUE}", display::format_location(vps)),
-        Ok(vps) => println!("{}", display::format_location(vps)),
+        Ok(server) if task.overdue => println!("{}; {OVERDUE}", display::format_location(server)),
+        Ok(server) => println!("{}", display::format_location(server)),
         Err(failure) => println!("{}: {failure}", tasks::server_name(task)),
     }
     settled.is_ok()

@@ -7,7 +7,7 @@ use anyhow::anyhow;
 use api_types::access::{OneTimePassword, PostUser, User, UserWritten};
 use api_types::cluster::{Encryption, Notifications, PostMailTest, PutMailServer, PutNotifications, Trial};
 use api_types::compute::{
-    Dataset, DatasetWritten, PostDataset, PostVpsNetwork, PutDefaults, Readiness, VpsNetwork,
+    Dataset, DatasetWritten, PostDataset, PostServerNetwork, PutDefaults, Readiness, ServerNetwork,
 };
 use projections::decide::Calendar;
 use serde::de::IgnoredAny;
@@ -86,7 +86,7 @@ impl Steps<'_> {
 
     fn network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
         let option = ("--server-addresses", &self.given.server_addresses);
-        if let Some(network) = all_pages::<VpsNetwork>(self.host, "/networks", "")?.first() {
+        if let Some(network) = all_pages::<ServerNetwork>(self.host, "/networks", "")?.first() {
             return kept(option.1, &format!("the network {}", network.name), "network");
         }
         if bridge.subnets.is_empty() {
@@ -102,13 +102,13 @@ impl Steps<'_> {
         let Some((subnet, give)) = self.prompter.answer(option, &question, "none", read)? else {
             return Ok(());
         };
-        let form = PostVpsNetwork {
+        let form = PostServerNetwork {
             name: NETWORK.to_owned(),
             range: subnet.range.to_string(),
             bridge: Some(bridge.name().to_owned()),
             gateway: Some(subnet.gateway.to_string()),
             give: Some(give),
-            ..PostVpsNetwork::default()
+            ..PostServerNetwork::default()
         };
         send::<IgnoredAny>(self.host, "POST", "/networks", &form)?;
         self.outcome.changed(format!("added the network {NETWORK}, with the gateway {}", subnet.gateway));

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use actuators::system;
 use anyhow::{Context, ensure};
-use api_types::compute::{HostStorage, Pool, PostPool, VpsTaskStarted};
+use api_types::compute::{HostStorage, Pool, PostPool, StartedTask};
 use engine_protocol::POOL_LABEL;
 
 use super::arguments::{SetupOptions, wanted};
@@ -140,7 +140,7 @@ pub(super) fn make(
     }
     wait_until_heard(host)?;
     let form = PostPool { path: Some(POOL.to_owned()), ..PostPool::default() };
-    let started: VpsTaskStarted = requests::send(host, "POST", "/storage/pools", &form)?;
+    let started: StartedTask = requests::send(host, "POST", "/storage/pools", &form)?;
     started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     outcome.changed(format!("made the pool in {POOL}"));
     wait_until_listed(host)

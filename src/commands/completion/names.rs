@@ -9,7 +9,7 @@ use std::time::Duration;
 use api_types::List;
 use api_types::cluster::HostName;
 use api_types::compute::{
-    Dataset, Image, Partition, Schedule, ScheduleKind, Site, Template, Vps, VpsNetwork, VpsTask,
+    Dataset, Image, Partition, Schedule, ScheduleKind, Site, Template, Server, ServerNetwork, Task,
 };
 use clap::{Args, Command, FromArgMatches};
 use cli::requests::get;
@@ -107,13 +107,13 @@ fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
         Ok(all.into_iter().filter(|job| job.kind == of).map(|job| job.name).collect())
     };
     match kind {
-        Kind::Servers => on_all_pages(host, "/vps", |vps: Vps| vps.name),
+        Kind::Servers => on_all_pages(host, "/vps", |server: Server| server.name),
         Kind::Hosts => on_one_page(host, "/hosts", |host: HostName| host.name),
         Kind::ReplicationJobs => jobs(ScheduleKind::Replication),
         Kind::BackupJobs => jobs(ScheduleKind::Backup),
-        Kind::Tasks => on_one_page(host, "/vps-tasks?per=20", |task: VpsTask| format!("{:.8}", task.id)),
+        Kind::Tasks => on_one_page(host, "/vps-tasks?per=20", |task: Task| format!("{:.8}", task.id)),
         Kind::Datasets => on_one_page(host, "/datasets", |dataset: Dataset| dataset.name),
-        Kind::Networks => on_all_pages(host, "/networks", |network: VpsNetwork| network.name),
+        Kind::Networks => on_all_pages(host, "/networks", |network: ServerNetwork| network.name),
         Kind::Templates => on_one_page(host, "/templates", |template: Template| template.name),
         Kind::Images => on_all_pages(host, "/images", |image: Image| image.name),
         Kind::Partitions => on_one_page(host, "/partitions", |partition: Partition| partition.name),

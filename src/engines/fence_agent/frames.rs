@@ -14,7 +14,7 @@ use engine_protocol::fencing::agent::{Frame, NoticeKind};
 use engine_protocol::fencing::{FenceKey, ProbedNetwork};
 use etherparse::PacketBuilder;
 use log_format::event::Mac;
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 use siphasher::sip::SipHasher24;
 
 use crate::network::deadline::network_number;
@@ -69,8 +69,8 @@ impl Wire<'_> {
     }
 
     /// A beacon names its network in place of a server.
-    fn beacon(&self) -> (VpsId, Epoch) {
-        (VpsId::new([0; 16]), Epoch::new(network_number(&self.network.name)))
+    fn beacon(&self) -> (ServerId, Epoch) {
+        (ServerId::new([0; 16]), Epoch::new(network_number(&self.network.name)))
     }
 
     fn ethernet(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]]) -> Vec<u8> {
@@ -88,7 +88,7 @@ impl Wire<'_> {
             Frame::Reply { doubters, reaches_gateway } => {
                 let kind = if *reaches_gateway { REPLY_WITH_GATEWAY } else { REPLY };
                 let (_, network) = self.beacon();
-                let entry = |host: &HostId| (VpsId::new(u128::from(host.get()).to_le_bytes()), network);
+                let entry = |host: &HostId| (ServerId::new(u128::from(host.get()).to_le_bytes()), network);
                 let entries = Vec::from_iter(doubters.iter().map(entry));
                 entries.chunks(MAX_ENTRIES).map(|some| self.notice((kind, HostId::default()), some)).collect()
             }
@@ -110,11 +110,11 @@ impl Wire<'_> {
         Vec::from_iter(Question { sender: self.mac, from, address, to, mark }.frame())
     }
 
-    fn notice(&self, (kind, host): (u8, HostId), servers: &[(VpsId, Epoch)]) -> Vec<u8> {
+    fn notice(&self, (kind, host): (u8, HostId), servers: &[(ServerId, Epoch)]) -> Vec<u8> {
         let host = host.get();
-        let entry = |(vps, epoch): &(VpsId, Epoch)| {
-            let signature = self.signature((kind, host), &vps.get(), epoch.get());
-            [&vps.get()[..], &epoch.get().to_le_bytes(), &signature].concat()
+        let entry = |(server, epoch): &(ServerId, Epoch)| {
+            let signature = self.signature((kind, host), &server.get(), epoch.get());
+            [&server.get()[..], &epoch.get().to_le_bytes(), &signature].concat()
         };
         let entries = Vec::from_iter(servers.iter().flat_map(entry));
         let payload = [&MAGIC[..], &[kind, servers.len() as u8, 0, 0], &host.to_le_bytes(), &entries];
@@ -156,7 +156,7 @@ impl Wire<'_> {
             let (epoch, signature) = rest.split_first_chunk::<8>()?;
             let epoch = u64::from_le_bytes(*epoch);
             (*signature == self.signature((*kind, host), server, epoch))
-                .then(|| (VpsId::new(*server), Epoch::new(epoch)))
+                .then(|| (ServerId::new(*server), Epoch::new(epoch)))
         };
         let entries = entries.chunks_exact(ENTRY_BYTES).take(usize::from(*count).min(MAX_ENTRIES));
         let servers = entries.map(signed).collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
@@ -165,7 +165,7 @@ impl Wire<'_> {
         match *kind {
             DOUBT => is_of_network.then_some(Frame::Doubt(host)),
             REPLY | REPLY_WITH_GATEWAY => {
-                let doubter = |(id, _): &(VpsId, Epoch)| HostId::new(u128::from_le_bytes(id.get()) as u64);
+                let doubter = |(id, _): &(ServerId, Epoch)| HostId::new(u128::from_le_bytes(id.get()) as u64);
                 let doubters = servers.iter().map(doubter).collect();
                 is_of_network
                     .then_some(Frame::Reply { doubters, reaches_gateway: *kind == REPLY_WITH_GATEWAY })
@@ -212,7 +212,7 @@ mod tests {
         Frame::NoticeKind(
             NoticeKind::Claim,
             HostId::new(1),
-            (0..servers).map(|id| (VpsId::new([id; 16]), Epoch::new(7))).collect(),
+            (0..servers).map(|id| (ServerId::new([id; 16]), Epoch::new(7))).collect(),
         )
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::fencing::agent::{AgentAction, Agent, Frame, LocalServer};
 use engine_protocol::fencing::{Findings, Orders, ProbedNetwork};
 use log_format::event::Mac;
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::frames::probe_mac;
 use super::port::Port;
@@ -29,7 +29,7 @@ pub(super) struct State {
     /// The probe ports, by their interface index.
     ports: BTreeMap<u32, Port>,
     /// One port of each fenced server that runs.
-    servers: BTreeMap<VpsId, u32>,
+    servers: BTreeMap<ServerId, u32>,
     held: Vec<LocalServer>,
     questions: Questions,
     next_poll: Duration,
@@ -126,7 +126,7 @@ impl State {
             classifier.keep_gateways(|number| networks.iter().any(|own| network_number(&own.name) == number));
             let live =
                 classifier.fenced_ports().into_iter().filter(|port| interfaces.is_plugged(*port, None));
-            self.servers = live.filter_map(|port| Some((classifier.fenced_port(port)?.vps, port))).collect();
+            self.servers = live.filter_map(|port| Some((classifier.fenced_port(port)?.server, port))).collect();
         }
         if !surplus.is_empty() {
             self.pass_orders_on(now);
@@ -160,7 +160,7 @@ impl State {
         if self.next_poll <= now {
             self.next_poll = now + POLL_INTERVAL;
             self.poll();
-            self.questions.take_answered(now).into_iter().for_each(|vps| self.agent.hear_sip(vps, now));
+            self.questions.take_answered(now).into_iter().for_each(|server| self.agent.hear_sip(server, now));
         }
         let mut acts = Vec::new();
         for number in ready.filter_map(|number| u32::try_from(number).ok()) {
@@ -180,7 +180,7 @@ impl State {
         let held = |port: &u32| {
             let own = self.classifier.as_ref()?.fenced_port(*port)?;
             let network = names.get(&own.network)?.to_string();
-            Some(LocalServer { vps: own.vps, network, address: own.address, gate: own.gate })
+            Some(LocalServer { server: own.server, network, address: own.address, gate: own.gate })
         };
         self.held = self.servers.values().filter_map(held).collect();
     }
@@ -213,17 +213,17 @@ impl State {
                     let _counts_as_silence = self.questions.ask(&target, network.guest, now);
                 }
             }
-            AgentAction::Renew(vps, at) => drop(self.keep(vps, Some(at), Epoch::default())),
-            AgentAction::Confirm(vps, epoch) => drop(self.keep(vps, None, epoch)),
+            AgentAction::Renew(server, at) => drop(self.keep(server, Some(at), Epoch::default())),
+            AgentAction::Confirm(server, epoch) => drop(self.keep(server, None, epoch)),
         }
     }
 
     /// A claim that has come since the last look outweighs what was decided without it.
-    fn keep(&mut self, vps: VpsId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
-        let (classifier, port) = (self.classifier.as_mut()?, *self.servers.get(&vps)?);
-        let known = self.held.iter_mut().find(|own| own.vps == vps)?;
+    fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
+        let (classifier, port) = (self.classifier.as_mut()?, *self.servers.get(&server)?);
+        let known = self.held.iter_mut().find(|own| own.server == server)?;
         let is_current = classifier.fenced_port(port)?.gate.claimed_at == known.gate.claimed_at;
-        classifier.keep(vps, renewed_at.filter(|_| is_current), epoch).ok()?;
+        classifier.keep(server, renewed_at.filter(|_| is_current), epoch).ok()?;
         known.gate = classifier.fenced_port(port)?.gate;
         Some(())
     }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use log_format::event::{Problem, VpsOption};
+use log_format::event::{Problem, ServerOption};
 
 use super::config_files::Entry;
 use super::managed::ManagedFiles;
@@ -19,10 +19,10 @@ const ZONES: &str = "/usr/share/zoneinfo";
 const MAGIC: &[u8] = b"TZif";
 const MAX_NAME_BYTES: usize = 64;
 
-pub(crate) fn of_options(options: &[VpsOption]) -> Option<&str> {
+pub(crate) fn of_options(options: &[ServerOption]) -> Option<&str> {
     options
         .iter()
-        .find_map(|option| if let VpsOption::TimeZone(zone) = option { Some(&**zone) } else { None })
+        .find_map(|option| if let ServerOption::TimeZone(zone) = option { Some(&**zone) } else { None })
 }
 
 /// Whether a text has the form of a zone's name, so that it is safe as a path below [`ZONES`].

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{Cpus, VpsOption};
+use log_format::event::{Cpus, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use super::cgroup;
@@ -96,7 +96,7 @@ pub(super) fn text_of(lines: &[String]) -> String {
 
 /// The part of the configuration that can change while the container runs.
 fn changeable_lines(definition: &RunConfig, names: &CardNames, machine: &Machine) -> Vec<String> {
-    let limit = VpsOption::cpus(&definition.options).map(|cpus| cpu_line(*cpus, machine));
+    let limit = ServerOption::cpus(&definition.options).map(|cpus| cpu_line(*cpus, machine));
     let mut lines = Vec::from_iter(limit);
     if definition.card.is_none() {
         lines.extend(["net.0.type = empty", "net.0.flags = up"].map(str::to_owned));

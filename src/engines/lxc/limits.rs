@@ -170,13 +170,13 @@ impl Cgroup {
         let returning = swapped.saturating_sub(limits.swap_bytes);
         if (limits.memory_bytes < present || returning > 0) && is_tight(limits.memory_bytes, used + returning)
         {
-            tracing::warn!(vps = %server_dir.vps, "the lower limits for memory and swap apply at the next start");
+            tracing::warn!("vps" = %server_dir.server, "the lower limits for memory and swap apply at the next start");
             return Ok(());
         }
         let memory = (self.memory_file(), limits.memory_bytes.to_string());
         let swap = swap_setting(limits.memory_bytes, limits.swap_bytes, self.is_v1);
         if !self.folder.join(swap.0).exists() {
-            tracing::info!(vps = %server_dir.vps, "this kernel does not count swap, so it is not limited");
+            tracing::info!("vps" = %server_dir.server, "this kernel does not count swap, so it is not limited");
             return self.write(&memory);
         }
         // In version 1 the sum may never be below the memory, which decides the order.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{Problem, VpsOption};
+use log_format::event::{Problem, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use super::Container;
@@ -92,7 +92,7 @@ impl Container {
             cards().try_for_each(|(old, card)| add_default_routes(old, card))
         })?;
         if then.cpu_limit != wanted.cpu_limit {
-            self.cgroups().ok_or_else(ended)?.limit_cpus(VpsOption::cpus(&definition.options).copied())?;
+            self.cgroups().ok_or_else(ended)?.limit_cpus(ServerOption::cpus(&definition.options).copied())?;
         }
         note(&wanted, true)
     }

@@ -100,9 +100,9 @@ impl NetworkRepairer {
 
 pub(crate) fn restore(server_dir: &ServerDir, guest: &dyn Guest) {
     match guest.restore_network() {
-        Ok(()) => tracing::info!(vps = %server_dir.vps, "gave a server its lost address or default route back"),
+        Ok(()) => tracing::info!("vps" = %server_dir.server, "gave a server its lost address or default route back"),
         Err(problem) => {
-            tracing::warn!(vps = %server_dir.vps, "cannot give a server its address or route back: {problem}")
+            tracing::warn!("vps" = %server_dir.server, "cannot give a server its address or route back: {problem}")
         }
     }
 }

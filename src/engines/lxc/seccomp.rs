@@ -32,7 +32,7 @@ pub(super) fn write(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem
     let usual = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
     let mut filter = format!("{}\n[all]\n{NO_KEYS}", usual.trim_end());
     if has_subvolumes(volume) {
-        tracing::warn!(vps = %server_dir.vps, "the server has subvolumes; a new one is limited only once noticed");
+        tracing::warn!("vps" = %server_dir.server, "the server has subvolumes; a new one is limited only once noticed");
     } else {
         // The kernel ignores the upper half of the argument, so the filter must too.
         let rule = |code| format!("ioctl errno {NOT_SUPPORTED} [1,{code},SCMP_CMP_MASKED_EQ,{}]\n", u32::MAX);

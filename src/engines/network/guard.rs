@@ -11,7 +11,7 @@ use std::sync::Mutex;
 
 use engine_protocol::{FilterReport, Guard, with_usual_sip_ports};
 use log_format::event::{Filtered, ReachRule, PacketsFiltered, Problem, Protocol};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::nftables::{self, Family};
 use super::routing::flows;
@@ -111,22 +111,22 @@ impl GuardTables {
         let servers = BTreeMap::from_iter(guard.servers.iter().copied());
         let kinds: [(&str, Describe); 2] =
             [("dropped_hosts", Filtered::Host), ("dropped_private", Filtered::PrivateNetwork)];
-        let mut reports = BTreeMap::<VpsId, Vec<Filtered>>::new();
+        let mut reports = BTreeMap::<ServerId, Vec<Filtered>>::new();
         for (set, kind) in kinds {
-            let mut met = BTreeMap::<VpsId, BTreeSet<Filtered>>::new();
+            let mut met = BTreeMap::<ServerId, BTreeSet<Filtered>>::new();
             for family in FAMILIES {
                 let keys = nftables::elements_in(family, &self.table, set)?;
                 for (source, target, port) in keys.iter().filter_map(|key| dropped(key)) {
-                    if let Some(vps) = servers.get(&source) {
-                        met.entry(*vps).or_default().insert(kind(target, port));
+                    if let Some(server) = servers.get(&source) {
+                        met.entry(*server).or_default().insert(kind(target, port));
                     }
                 }
             }
-            for (vps, packets) in met {
-                reports.entry(vps).or_default().extend(packets.into_iter().take(MAX_REPORTED));
+            for (server, packets) in met {
+                reports.entry(server).or_default().extend(packets.into_iter().take(MAX_REPORTED));
             }
         }
-        Ok(reports.into_iter().map(|(vps, packets)| FilterReport { vps, packets }).collect())
+        Ok(reports.into_iter().map(|(server, packets)| FilterReport { server, packets }).collect())
     }
 }
 

@@ -205,7 +205,7 @@ pub(super) fn while_frozen(
     if is_listening(machine) != Ok(true) || machine.state().pause.is_some() {
         return work();
     }
-    let (marker, vps) = (machine.server_dir.folder.join(FROZEN_MARKER), machine.server_dir.vps);
+    let (marker, server) = (machine.server_dir.folder.join(FROZEN_MARKER), machine.server_dir.server);
     let freeze = || {
         let mut line = Line::open(machine, FREEZE_TIMEOUT)?;
         fs::write(&marker, "")?;
@@ -218,7 +218,7 @@ pub(super) fn while_frozen(
     let _the_snapshot_matters_more = match freeze() {
         Ok(()) => fs::remove_file(not_frozen),
         Err(error) => {
-            tracing::warn!(%vps, "the guest agent does not freeze the file systems for a snapshot: {error}");
+            tracing::warn!("vps" = %server, "the guest agent does not freeze the file systems for a snapshot: {error}");
             fs::write(not_frozen, "")
         }
     };

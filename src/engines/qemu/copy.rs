@@ -97,7 +97,7 @@ fn copy(
         Some((guid, _)) => Copied::Changes(guid, written_ranges(folder, context)?),
         None if request.earlier.is_empty() => Copied::Whole(None),
         None => {
-            tracing::info!(vps = %machine.server_dir.vps, "{LOST_BITMAP}");
+            tracing::info!("vps" = %machine.server_dir.server, "{LOST_BITMAP}");
             Copied::Whole(Some(LOST_BITMAP.to_owned()))
         }
     };

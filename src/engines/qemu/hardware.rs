@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use engine_protocol::{Devices, Hardware, RunConfig};
-use log_format::event::{CpuModel, Problem, VpsOption};
+use log_format::event::{CpuModel, Problem, ServerOption};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -48,7 +48,7 @@ impl Build {
         volume: &Path,
         accelerator: Accelerator,
     ) -> Result<Self, Problem> {
-        let chosen = VpsOption::cpu_model(&definition.options).copied();
+        let chosen = ServerOption::cpu_model(&definition.options).copied();
         let Settled { machine_type, cpu_model, hides_nesting } =
             identity::settle(server_dir, volume, chosen, accelerator)?;
         admit_model(cpu_model, accelerator)?;

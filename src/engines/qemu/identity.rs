@@ -7,7 +7,7 @@
 use std::path::Path;
 
 use log_format::event::{CpuModel, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use super::processor::{self, Accelerator};
@@ -43,7 +43,7 @@ pub(super) struct Settled {
 /// The identity of a machine that starts.
 pub(super) struct Identity {
     /// The id of its instance for cloud-init, and the digits of its UUID.
-    pub(super) id: VpsId,
+    pub(super) id: ServerId,
     /// Whether its disk has come with the `/etc/machine-id` of another machine.
     pub(super) is_clone: bool,
 }
@@ -51,7 +51,7 @@ pub(super) struct Identity {
 impl Record {
     fn read(volume: &Path) -> Result<Self, Problem> {
         let record: Self = records::read(&volume.join(IDENTITY)).map_err(invalid)?.unwrap_or_default();
-        match record.id.as_deref().filter(|id| VpsId::parse(id).is_none()) {
+        match record.id.as_deref().filter(|id| ServerId::parse(id).is_none()) {
             Some(id) => Err(invalid(format!(
                 "the id {} in {IDENTITY} is not 32 hexadecimal digits",
                 quoted(id.escape_debug())
@@ -71,7 +71,7 @@ impl Record {
 impl Identity {
     pub(super) fn of(server_dir: &ServerDir, volume: &Path) -> Result<Self, Problem> {
         let Record { id, is_clone, .. } = Record::read(volume)?;
-        Ok(Self { id: id.as_deref().and_then(VpsId::parse).unwrap_or(server_dir.vps), is_clone })
+        Ok(Self { id: id.as_deref().and_then(ServerId::parse).unwrap_or(server_dir.server), is_clone })
     }
 
     /// Software licences are bound to it.
@@ -93,7 +93,7 @@ pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
 }
 
 /// Gives a draft that has no id that of the server whose data it holds.
-pub(crate) fn inherit(draft: &Path, original: VpsId) -> Result<(), Problem> {
+pub(crate) fn inherit(draft: &Path, original: ServerId) -> Result<(), Problem> {
     Record::edit(draft, |record| _ = record.id.get_or_insert_with(|| original.to_string()))
 }
 
@@ -105,7 +105,7 @@ pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
 /// Writes down what a machine is now, if its volume does not say it.
 pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     Record::edit(volume, |record| {
-        record.id.get_or_insert_with(|| server_dir.vps.to_string());
+        record.id.get_or_insert_with(|| server_dir.server.to_string());
         let running = || hardware::machine_type(&mut Machine::find(server_dir)?.connect().ok()?).ok();
         record.machine_type = record.machine_type.take().or_else(running);
     })
@@ -131,14 +131,14 @@ pub(super) fn settle(
     let model = chosen.or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?)).unwrap_or_default();
     let model = processor::resolved(model, accelerator.is_emulated());
     let written = Record::edit(volume, |record| {
-        record.id.get_or_insert_with(|| server_dir.vps.to_string());
+        record.id.get_or_insert_with(|| server_dir.server.to_string());
         (record.machine_type, record.cpu_model) = (Some(wanted.to_owned()), Some(model.to_string()));
     });
     if let Err(problem) = written {
-        tracing::warn!(vps = %server_dir.vps, "cannot record a machine's identity yet: {problem}");
+        tracing::warn!("vps" = %server_dir.server, "cannot record a machine's identity yet: {problem}");
     }
     let own = types.into_iter().find(|name| *name == wanted).unwrap_or_else(|| {
-        tracing::warn!(vps = %server_dir.vps, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
+        tracing::warn!("vps" = %server_dir.server, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
         newest
     });
     Ok(Settled { machine_type: own.to_owned(), cpu_model: model, hides_nesting: record.hides_nesting })

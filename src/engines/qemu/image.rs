@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use engine_protocol::{Contents, format_bytes};
-use log_format::event::{Problem, VpsOption};
+use log_format::event::{Problem, ServerOption};
 
 use super::{bitmaps, boot, cloud_init, convert, identity, iso};
 use crate::context::CallContext;
@@ -45,7 +45,7 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
                 quoted(name)
             )));
         }
-        Contents::Image(path) if VpsOption::iso(&setup.options).is_some() => {
+        Contents::Image(path) if ServerOption::iso(&setup.options).is_some() => {
             iso::import(source.reader.open_image(Path::new(path))?, draft, context)?;
             return prepare_installation(draft, source, context);
         }
@@ -59,13 +59,13 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         return Ok(());
     }
     let size = disk_bytes(&draft.join(DISK))?;
-    if let Some(wanted) = VpsOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size) {
+    if let Some(wanted) = ServerOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size) {
         let (wanted, size) = (format_bytes(*wanted), format_bytes(size));
         return Err(invalid(format!(
             "the image's disk has {size}, and cannot shrink to {wanted}; leave the size out"
         )));
     }
-    if !has_kernel && VpsOption::uefi(&setup.options).is_none() {
+    if !has_kernel && ServerOption::uefi(&setup.options).is_none() {
         boot::check(draft, context)?;
     }
     cloud_init::record(draft, source, context)
@@ -86,13 +86,13 @@ fn prepare_installation(
 }
 
 fn empty_disk_bytes(source: &VolumeSource<'_>) -> u64 {
-    VpsOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512)
+    ServerOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512)
 }
 
 /// Gives the disk of a stopped machine the size of its option, if that is more.
-pub(super) fn grow(volume: &Path, options: &[VpsOption]) -> Result<(), Problem> {
+pub(super) fn grow(volume: &Path, options: &[ServerOption]) -> Result<(), Problem> {
     let (disk, wanted) =
-        (volume.join(DISK), VpsOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512));
+        (volume.join(DISK), ServerOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512));
     if disk_bytes(&disk)? < wanted {
         bitmaps::remove_invalid(&disk)?;
         let mut resize = program::command("qemu-img");

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use engine_protocol::RunConfig;
-use log_format::event::{Problem, VpsOption};
+use log_format::event::{Problem, ServerOption};
 use serde_json::json;
 
 use super::qmp::items;
@@ -42,7 +42,7 @@ pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem>
 }
 
 pub(super) fn is_inserted(definition: &RunConfig) -> bool {
-    VpsOption::iso(&definition.options).is_some()
+    ServerOption::iso(&definition.options).is_some()
 }
 
 /// QEMU's arguments for the drive. It comes second in the order of booting, so the installer

@@ -17,9 +17,9 @@ const LOCK_FILE: &str = "disk.lock";
 
 fn server_dir_beside(machine: &ServerDir) -> ServerDir {
     ServerDir {
-        vps: machine.vps,
+        server: machine.server,
         folder: machine.folder.join(FOLDER),
-        name: format!("reader-of-{}", machine.vps),
+        name: format!("reader-of-{}", machine.server),
     }
 }
 

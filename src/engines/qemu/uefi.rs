@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use engine_protocol::RunConfig;
-use log_format::event::{Problem, VpsOption};
+use log_format::event::{Problem, ServerOption};
 
 use super::raw_file_arguments;
 use crate::problem::{IoContext, invalid, missing};
@@ -18,7 +18,7 @@ const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
 
 pub(super) fn admit(definition: &RunConfig) -> Result<(), Problem> {
     let is_installed = [CODE, FIRST_VARIABLES].iter().all(|file| Path::new(file).is_file());
-    if is_installed || VpsOption::uefi(&definition.options).is_none() {
+    if is_installed || ServerOption::uefi(&definition.options).is_none() {
         return Ok(());
     }
     Err(missing("this host has no UEFI for virtual machines; run `apt-get install ovmf`"))
@@ -26,7 +26,7 @@ pub(super) fn admit(definition: &RunConfig) -> Result<(), Problem> {
 
 /// QEMU's arguments for the firmware; none for a BIOS.
 pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<String>, Problem> {
-    if VpsOption::uefi(&definition.options).is_none() {
+    if ServerOption::uefi(&definition.options).is_none() {
         return Ok(Vec::new());
     }
     admit(definition)?;

@@ -5,7 +5,7 @@ use std::os::unix::fs::lchown;
 use std::path::Path;
 
 use engine_protocol::Manifest;
-use log_format::event::{Problem, VpsOption};
+use log_format::event::{Problem, ServerOption};
 use log_format::ids::RecoveryPointId;
 use serde::Deserialize;
 
@@ -45,7 +45,7 @@ impl Repository<'_> {
         if json.len() > Manifest::MAX_BYTES || manifest.name.contains(char::is_control) {
             return Err(invalid("the manifest is larger than 64 KiB, or its server's name is not plain"));
         }
-        holes::check(copy, VpsOption::disk_bytes(&manifest.options).copied(), self.context)?;
+        holes::check(copy, ServerOption::disk_bytes(&manifest.options).copied(), self.context)?;
         prepare(copy, manifest)?;
         let mut call = Call { folder: Some(copy), ..Call::writing(&["backup", "--json", "."]) };
         call.arguments.extend(snapshots::labels(manifest, point, &json));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Service, guest};
 use crate::engine::Guest;
@@ -29,30 +29,30 @@ struct Round {
 #[derive(Default)]
 pub(super) struct Announcer {
     /// The next round of each server that has one.
-    rounds: Mutex<BTreeMap<VpsId, Round>>,
+    rounds: Mutex<BTreeMap<ServerId, Round>>,
     changed: Condvar,
 }
 
 impl Announcer {
     /// Shows the switches at once where a server is, and lets its addresses follow.
-    pub(super) fn begin(&self, vps: VpsId, guest: &dyn Guest) {
-        self.enqueue(vps);
+    pub(super) fn begin(&self, server: ServerId, guest: &dyn Guest) {
+        self.enqueue(server);
         if let Err(problem) = guest.announce_macs() {
-            tracing::warn!(%vps, "cannot announce a server: {problem}");
+            tracing::warn!("vps" = %server, "cannot announce a server: {problem}");
         }
     }
 
-    pub(super) fn enqueue(&self, vps: VpsId) {
-        held(&self.rounds).insert(vps, Round { number: 0, due_at: since_boot() });
+    pub(super) fn enqueue(&self, server: ServerId) {
+        held(&self.rounds).insert(server, Round { number: 0, due_at: since_boot() });
         self.changed.notify_one();
     }
 
-    fn await_round(&self) -> (VpsId, Round) {
+    fn await_round(&self) -> (ServerId, Round) {
         let mut rounds = held(&self.rounds);
         loop {
             let now = since_boot();
             let due = rounds.iter().filter(|(_, round)| round.due_at <= now).min_by_key(|(_, round)| **round);
-            if let Some(next) = due.map(|(vps, _)| *vps).and_then(|vps| rounds.remove_entry(&vps)) {
+            if let Some(next) = due.map(|(server, _)| *server).and_then(|server| rounds.remove_entry(&server)) {
                 return next;
             }
             let pause = rounds.values().map(|round| round.due_at.saturating_sub(now)).min();
@@ -69,18 +69,18 @@ impl Announcer {
 impl Service {
     pub(super) fn keep_announcing(self: &Arc<Self>) {
         loop {
-            let (vps, round) = self.announcer.await_round();
-            let server_dir = self.server_dirs.of(vps);
+            let (server, round) = self.announcer.await_round();
+            let server_dir = self.server_dirs.of(server);
             let Some(guest) = guest(&server_dir) else { continue };
             await_budget();
             if let Err(problem) = guest.announce() {
-                tracing::debug!(%vps, "cannot announce a server, which may have stopped: {problem}");
+                tracing::debug!("vps" = %server, "cannot announce a server, which may have stopped: {problem}");
             }
             let pauses = if qemu::hardware::is_recorded(&server_dir) { MACHINE_PAUSES } else { CONTAINER_PAUSES };
             if let Some(seconds) = pauses.get(round.number) {
                 let next =
                     Round { number: round.number + 1, due_at: since_boot() + Duration::from_secs(*seconds) };
-                held(&self.announcer.rounds).entry(vps).or_insert(next);
+                held(&self.announcer.rounds).entry(server).or_insert(next);
             }
         }
     }

@@ -49,9 +49,9 @@ impl Service {
             ArchiveSession::MoveIn(pool, fence, bytes) => {
                 self.import((&pool, bytes), fence, ArchiveContents::Root, session)
             }
-            ArchiveSession::List(vps) => self.list_files(vps, session),
-            ArchiveSession::Pass { vps, has_changes, disk_bytes } => {
-                self.receive_pass(vps, has_changes, disk_bytes, session)
+            ArchiveSession::List(server) => self.list_files(server, session),
+            ArchiveSession::Pass { server, has_changes, disk_bytes } => {
+                self.receive_pass(server, has_changes, disk_bytes, session)
             }
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use engine_protocol::audio::ServerAudio;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Service, guest};
 use crate::network::audio::AudioCounters;
@@ -24,13 +24,13 @@ struct State {
     /// The ports that count, each with the position of its server.
     attached: BTreeMap<u32, usize>,
     /// The servers and all ports of servers, when those were last matched.
-    matched: (Vec<VpsId>, Vec<u32>),
+    matched: (Vec<ServerId>, Vec<u32>),
 }
 
 impl Service {
-    pub(super) fn audio(&self, wanted: &[VpsId]) -> Result<Vec<ServerAudio>, Problem> {
+    pub(super) fn audio(&self, wanted: &[ServerId]) -> Result<Vec<ServerAudio>, Problem> {
         let runs = self.runs.live();
-        let running = Vec::from_iter(wanted.iter().copied().filter(|vps| runs.contains_key(vps)));
+        let running = Vec::from_iter(wanted.iter().copied().filter(|server_id| runs.contains_key(server_id)));
         let State { counters, attached, matched } = &mut *held(&self.audio.0);
         if running.is_empty() && attached.is_empty() {
             return Ok(Vec::new());
@@ -41,11 +41,11 @@ impl Service {
         let plugged = links.iter().filter(|link| ports::is_server_port(link) && link.is_up);
         let present = (running, Vec::from_iter(plugged.map(|link| link.number)));
         let mut servers =
-            Vec::from_iter(present.0.iter().map(|&vps| ServerAudio { vps, ..ServerAudio::default() }));
+            Vec::from_iter(present.0.iter().map(|&server_id| ServerAudio { server: server_id, ..ServerAudio::default() }));
         if present != *matched {
             let (mut found, mut is_whole) = (BTreeMap::new(), true);
-            for (position, vps) in present.0.iter().enumerate() {
-                let own = guest(&self.server_dirs.of(*vps)).and_then(|guest| guest.ports(&links).ok());
+            for (position, server_id) in present.0.iter().enumerate() {
+                let own = guest(&self.server_dirs.of(*server_id)).and_then(|guest| guest.ports(&links).ok());
                 is_whole &= own.is_some();
                 found.extend(own.into_iter().flatten().map(|port| (port.number, position)));
             }
@@ -61,7 +61,7 @@ impl Service {
         counters.read(attached, &mut servers);
         servers.retain(|server| server.now != 0);
         for server in servers.iter_mut().filter(|server| !server.streams.is_empty()) {
-            server.pressure = guest(&self.server_dirs.of(server.vps)).and_then(|guest| guest.pressure());
+            server.pressure = guest(&self.server_dirs.of(server.server)).and_then(|guest| guest.pressure());
         }
         Ok(servers)
     }

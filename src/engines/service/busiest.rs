@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::BusiestProcesses;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Service, spawn_background};
 use crate::engine::ServerDir;
@@ -32,7 +32,7 @@ pub(super) struct Busiest(Mutex<Scan>);
 
 #[derive(Default)]
 struct Scan {
-    processes: Vec<(engine_protocol::Process, Option<VpsId>)>,
+    processes: Vec<(engine_protocol::Process, Option<ServerId>)>,
     finished: Option<Instant>,
     is_running: bool,
 }
@@ -62,7 +62,7 @@ impl Service {
     }
 }
 
-fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<VpsId>)> {
+fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<ServerId>)> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     let before =
@@ -86,7 +86,7 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<VpsI
 
 /// A process in a container is known by its cgroup, since it chooses its own command line. QEMU and
 /// the monitor of LXC have the server's name in theirs.
-fn server_of(process: &Process, server_dirs: &[ServerDir]) -> Option<VpsId> {
+fn server_of(process: &Process, server_dirs: &[ServerDir]) -> Option<ServerId> {
     let cgroups = process.read("cgroup")?;
     let found = match cgroups.split_once(&format!("{CONTAINER_CGROUP}palisade-")) {
         Some((_, rest)) => {
@@ -98,5 +98,5 @@ fn server_of(process: &Process, server_dirs: &[ServerDir]) -> Option<VpsId> {
             server_dirs.iter().find(|server_dir| command_line.contains(&server_dir.name))
         }
     };
-    found.map(|server_dir| server_dir.vps)
+    found.map(|server_dir| server_dir.server)
 }

@@ -8,7 +8,7 @@ use engine_protocol::is_hook_name;
 use engine_protocol::session::{CertificateSession, Frame};
 use ipnet::IpNet;
 use log_format::event::{Problem, Reachability};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::routing::hooks::Hooks;
 use super::session::Session;
@@ -38,7 +38,7 @@ impl Service {
     ) -> Result<(), Problem> {
         match request {
             CertificateSession::Key => send_key(session),
-            CertificateSession::Http(vps, answers) => self.answer_http_challenges(vps, answers, session),
+            CertificateSession::Http(server, answers) => self.answer_http_challenges(server, answers, session),
             CertificateSession::Dns { hook, name, value } => {
                 session.accept()?;
                 let set = self.run_dns_hook(&hook, "present", &name, &value);
@@ -58,7 +58,7 @@ impl Service {
 
     fn answer_http_challenges(
         &self,
-        vps: Option<VpsId>,
+        server: Option<ServerId>,
         answers: Vec<String>,
         session: &Session,
     ) -> Result<(), Problem> {
@@ -68,10 +68,10 @@ impl Service {
             return Err(invalid("an order has up to 20 answers of letters, digits, dots, - and _"));
         }
         // A frame with a guest's MAC address must leave no host but the guest's.
-        let is_running = || vps.is_none_or(|vps| self.runs.is_live(vps));
-        let server_dir = match vps {
-            Some(vps) => {
-                let settings = PortFiles(&self.server_dirs.of(vps).folder).settings().filter(|_| is_running());
+        let is_running = || server.is_none_or(|server| self.runs.is_live(server));
+        let server_dir = match server {
+            Some(server) => {
+                let settings = PortFiles(&self.server_dirs.of(server).folder).settings().filter(|_| is_running());
                 let cards = settings.ok_or_else(|| missing("the server does not run"))?.cards;
                 let addresses = cards.iter().flat_map(|card| &card.addresses).map(|own| own.addr().into());
                 (addresses.collect(), Vec::from_iter(cards.iter().map(|card| card.bridge.clone())))
@@ -83,7 +83,7 @@ impl Service {
         };
         // A new order takes the table over from one whose leader has died.
         let (table, began) =
-            (format!("palisade_acme{}_{}", u8::from(vps.is_some()), self.server_dirs.tag), Instant::now());
+            (format!("palisade_acme{}_{}", u8::from(server.is_some()), self.server_dirs.tag), Instant::now());
         let mut responder = {
             let mut orders = held(&ORDERS);
             orders.insert(table.clone(), began);

@@ -13,7 +13,7 @@ use engine_protocol::{
     AddressProbe, HealthProbe, Contents, DeadConnection, EchoAccount, EngineRequest, HiddenResets, LeaseGrant,
     NicConfig, HealthCheck, RunConfig, ServerSource, TestCallOrder,
 };
-use log_format::event::{EngineKind, Mac, Problem, TestAccount, VpsSpec};
+use log_format::event::{EngineKind, Mac, Problem, TestAccount, ServerSpec};
 
 use crate::guest::time_zone;
 use crate::problem::{invalid, quoted};
@@ -222,7 +222,7 @@ fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
 }
 
 fn check_cards(definition: &RunConfig) -> Result<(), Problem> {
-    let (most_cards, most_addresses) = (VpsSpec::MAX_NICS, VpsSpec::MAX_ADDRESSES);
+    let (most_cards, most_addresses) = (ServerSpec::MAX_NICS, ServerSpec::MAX_ADDRESSES);
     if most_cards < definition.cards().count() || most_addresses < definition.addresses().count() {
         return Err(invalid(format!(
             "a server has at most {most_cards} cards and {most_addresses} addresses"

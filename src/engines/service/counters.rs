@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use engine_protocol::Counters;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Service, guest, spawn_background};
 use crate::engine::{Guest, ServerDir};
@@ -25,16 +25,16 @@ const LONGEST_ROUND: Duration = Duration::from_secs(5);
 pub(super) struct DiskCounts(Mutex<()>);
 
 impl Service {
-    pub(super) fn counters(self: &Arc<Self>, servers: Vec<VpsId>) -> Vec<(VpsId, Counters)> {
+    pub(super) fn counters(self: &Arc<Self>, servers: Vec<ServerId>) -> Vec<(ServerId, Counters)> {
         let (links, traffic) =
             (netlink::links().unwrap_or_default(), traffic::of_links().unwrap_or_default());
-        let read = |vps: &VpsId| {
-            let server_dir = self.server_dirs.of(*vps);
+        let read = |server: &ServerId| {
+            let server_dir = self.server_dirs.of(*server);
             let running = guest(&server_dir).map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
-            let volume = self.meters.last_size(*vps).and_then(|(_, volume)| volume);
+            let volume = self.meters.last_size(*server).and_then(|(_, volume)| volume);
             let (disk_bytes, volume_bytes) =
                 (volume.and_then(|own| own.size.referenced_bytes), volume.map(|own| own.for_quota));
-            (*vps, Counters { disk_bytes, volume_bytes, ..running.unwrap_or_default() })
+            (*server, Counters { disk_bytes, volume_bytes, ..running.unwrap_or_default() })
         };
         let counters = servers.iter().map(read).collect();
         let _left_for_the_next_request = spawn_background(self, move |service| service.count_disks(&servers));
@@ -42,14 +42,14 @@ impl Service {
     }
 
     /// Counts the volumes that are due, the oldest count first.
-    fn count_disks(&self, servers: &[VpsId]) {
+    fn count_disks(&self, servers: &[ServerId]) {
         let (Ok(_counting), began) = (self.disk_counts.0.try_lock(), Instant::now()) else { return };
         let mut due =
-            Vec::from_iter(servers.iter().map(|vps| (self.meters.last_size(*vps).map(|(at, _)| at), *vps)));
+            Vec::from_iter(servers.iter().map(|server| (self.meters.last_size(*server).map(|(at, _)| at), *server)));
         due.retain(|(counted, _)| counted.is_none_or(|at| RECOUNT_AFTER <= at.elapsed()));
         due.sort();
         let in_time = due.into_iter().take_while(|_| began.elapsed() < LONGEST_ROUND);
-        in_time.for_each(|(_, vps)| self.count_size(vps));
+        in_time.for_each(|(_, server)| self.count_size(server));
     }
 
     fn of_guest(

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::leases::{self, Expiry, Leases};
 use super::{ServerDirs, guest};
@@ -56,7 +56,7 @@ struct State {
     classifier: Option<Classifier>,
     failed_at: Option<Instant>,
     /// The ports that have this service's classifier, by interface index.
-    attached: BTreeMap<u32, VpsId>,
+    attached: BTreeMap<u32, ServerId>,
     /// The running containers that LXC would reboot without this version's `port-up`.
     without_script: Vec<ServerDir>,
 }
@@ -65,8 +65,8 @@ struct State {
 /// The script `port-up` calls this, so it must work while no service runs.
 pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(), Problem> {
     let not_an_id = || invalid(format!("{} is not a server's id, which has 32 hex digits", quoted(server)));
-    let vps = VpsId::parse(server).ok_or_else(not_an_id)?;
-    let Some(deadline) = leases::saved_deadline(directory, vps)? else { return Ok(()) };
+    let server_id = ServerId::parse(server).ok_or_else(not_an_id)?;
+    let Some(deadline) = leases::saved_deadline(directory, server_id)? else { return Ok(()) };
     let links = netlink::links().failed_to("list the host's interfaces")?;
     let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
     let port = found.ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?.number;
@@ -78,7 +78,7 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
         classifier.set_first(port, &deadline).and_then(|()| classifier.attach(port, Existing::Keep));
     attached.failed_to("give the port the deadline of its lease")?;
     // The service may have released the lease before the classifier was there.
-    if leases::saved_deadline(directory, vps)?.is_none() {
+    if leases::saved_deadline(directory, server_id)?.is_none() {
         deadline::detach(port).failed_to("remove the deadline of a port")?;
     }
     Ok(())
@@ -129,15 +129,15 @@ impl Deadlines {
     }
 
     /// Whether its gateway keeps a server on the network.
-    pub(super) fn is_kept_by_gateway(&self, vps: VpsId) -> bool {
+    pub(super) fn is_kept_by_gateway(&self, server: ServerId) -> bool {
         let state = held(&self.state);
-        state.classifier.as_ref().filter(|_| self.leases.is_fenced(vps)).is_some_and(|classifier| {
+        state.classifier.as_ref().filter(|_| self.leases.is_fenced(server)).is_some_and(|classifier| {
             // A new service attaches nothing before the first grant.
-            let known = state.attached.iter().find(|(_, own)| **own == vps).map(|(port, _)| vec![*port]);
+            let known = state.attached.iter().find(|(_, own)| **own == server).map(|(port, _)| vec![*port]);
             let ports = known.unwrap_or_else(|| classifier.fenced_ports()).into_iter();
             ports
                 .filter_map(|port| classifier.fenced_port(port))
-                .any(|own| own.vps == vps && own.gate.is_open(since_boot()))
+                .any(|own| own.server == server && own.gate.is_open(since_boot()))
         })
     }
 
@@ -153,29 +153,29 @@ impl Deadlines {
             return self.set_expired_ports_down(&wanted);
         };
         // The known ports go first, since the list of interfaces waits for a busy kernel.
-        attached.retain(|port, vps| wanted.get(vps).is_none_or(|end| classifier.set(*port, end).is_ok()));
+        attached.retain(|port, server| wanted.get(server).is_none_or(|end| classifier.set(*port, end).is_ok()));
         // A port that `port-up` adds after this is not taken for one that has gone.
         let known = classifier.ports();
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
-        let is_done = |port: &u32, vps: &mut VpsId| {
-            !present.contains(port) || (!wanted.contains_key(vps) && deadline::detach(*port).is_ok())
+        let is_done = |port: &u32, server: &mut ServerId| {
+            !present.contains(port) || (!wanted.contains_key(server) && deadline::detach(*port).is_ok())
         };
         attached.extract_if(.., is_done).for_each(|(port, _)| classifier.forget(port));
         known.into_iter().filter(|port| !present.contains(port)).for_each(|port| classifier.forget(port));
-        classifier.keep_fenced(|vps| wanted.get(&vps).is_some_and(|own| own.fence.is_some()));
+        classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|own| own.fence.is_some()));
         let mut outcome = Ok(());
-        for (vps, end) in wanted {
-            for port in ports_of(&self.server_dirs.of(vps), &links) {
+        for (server, end) in wanted {
+            for port in ports_of(&self.server_dirs.of(server), &links) {
                 if attached.contains_key(&port.number) {
                     continue;
                 }
                 let set = classifier.set(port.number, &end);
                 match set.and_then(|()| classifier.attach(port.number, Existing::Replace)) {
-                    Ok(()) => drop(attached.insert(port.number, vps)),
+                    Ok(()) => drop(attached.insert(port.number, server)),
                     Err(error) => {
                         classifier.forget(port.number);
-                        outcome = outcome.and(fail_closed(vps, port, &error));
+                        outcome = outcome.and(fail_closed(server, port, &error));
                     }
                 }
             }
@@ -184,10 +184,10 @@ impl Deadlines {
     }
 
     /// Stands in for a classifier that an earlier service could load, and this one cannot.
-    fn set_expired_ports_down(&self, wanted: &BTreeMap<VpsId, Deadline>) -> Result<(), Problem> {
+    fn set_expired_ports_down(&self, wanted: &BTreeMap<ServerId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let expired = wanted.iter().filter(|(_, own)| own.end <= since_boot());
-        let found = expired.flat_map(|(vps, _)| ports_of(&self.server_dirs.of(*vps), &links));
+        let found = expired.flat_map(|(server, _)| ports_of(&self.server_dirs.of(*server), &links));
         found.filter(|port| port.is_up).try_for_each(ports::unplug)
     }
 
@@ -198,11 +198,11 @@ impl Deadlines {
         if !server_dir.folder.is_dir() {
             return Ok(());
         }
-        if !self.leases.has_deadline(server_dir.vps) {
+        if !self.leases.has_deadline(server_dir.server) {
             return records::remove(&path).failed_to("remove the note of a lease");
         }
         let paths = [&self.program, &self.server_dirs.directory].map(|path| path.as_os_str().as_encoded_bytes());
-        let text = [paths.join(&b'\n'), format!("\n{}\n", server_dir.vps).into_bytes()].concat();
+        let text = [paths.join(&b'\n'), format!("\n{}\n", server_dir.server).into_bytes()].concat();
         let written = records::provide(&path, &text);
         // The server may have been wiped meanwhile.
         written.or_else(|problem| if server_dir.folder.exists() { Err(problem) } else { Ok(()) })
@@ -227,7 +227,7 @@ impl Deadlines {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         for server_dir in server_dirs {
             let mut state = held(&self.state);
-            if self.leases.has_deadline(server_dir.vps) {
+            if self.leases.has_deadline(server_dir.server) {
                 continue;
             }
             for port in ports_of(server_dir, &links) {
@@ -258,11 +258,11 @@ impl State {
 }
 
 /// Sets a port down that cannot get its deadline.
-fn fail_closed(vps: VpsId, port: &Link, error: &std::io::Error) -> Result<(), Problem> {
+fn fail_closed(server: ServerId, port: &Link, error: &std::io::Error) -> Result<(), Problem> {
     if has_gone(error) || !port.is_up {
         return Ok(());
     }
-    tracing::warn!(%vps, "a port is set down, since it cannot get the deadline of its lease: {error}");
+    tracing::warn!("vps" = %server, "a port is set down, since it cannot get the deadline of its lease: {error}");
     ports::unplug(port)
 }
 

@@ -15,7 +15,7 @@ use std::thread;
 
 use engine_protocol::session::{Exec, Frame, TerminalSize};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Action, OptionalActions, tcflow, tcgetattr, tcsetattr};
 
@@ -30,14 +30,14 @@ use crate::problem::{IoContext, invalid};
 use crate::volume::launch::Launch;
 
 impl Service {
-    pub(super) fn is_machine(&self, vps: VpsId) -> Result<bool, Problem> {
-        Ok(self.find_volume(vps)?.is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
+    pub(super) fn is_machine(&self, server: ServerId) -> Result<bool, Problem> {
+        Ok(self.find_volume(server)?.is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
     }
 
     /// The folder of a virtual machine that a user may enter.
-    pub(super) fn machine(&self, vps: VpsId) -> Result<ServerDir, Problem> {
-        match self.server_dirs.of(vps) {
-            _ if !self.is_machine(vps)? => Err(invalid("the server is no virtual machine of this host")),
+    pub(super) fn machine(&self, server: ServerId) -> Result<ServerDir, Problem> {
+        match self.server_dirs.of(server) {
+            _ if !self.is_machine(server)? => Err(invalid("the server is no virtual machine of this host")),
             server_dir if is_test_boot(&server_dir) => {
                 Err(invalid("the server runs only for a restore test, which cannot be entered"))
             }
@@ -45,16 +45,16 @@ impl Service {
         }
     }
 
-    pub(super) fn exec(&self, vps: VpsId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
-        let server_dir = self.server_dirs.of(vps);
+    pub(super) fn exec(&self, server: ServerId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
+        let server_dir = self.server_dirs.of(server);
         let Some(container) = RunningContainer::find(&server_dir)? else {
-            if self.is_machine(vps)? {
+            if self.is_machine(server)? {
                 return match exec.command.is_empty() {
-                    true => super::serial::serve(&self.machine(vps)?, session).map(|()| 0),
-                    false => super::agent::exec(&self.machine(vps)?, exec, session),
+                    true => super::serial::serve(&self.machine(server)?, session).map(|()| 0),
+                    false => super::agent::exec(&self.machine(server)?, exec, session),
                 };
             }
-            self.container_volume(vps)?;
+            self.container_volume(server)?;
             return Err(invalid("the server does not run; start it first"));
         };
         if is_test_boot(&server_dir) {

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use engine_protocol::Fence;
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 use serde::{Deserialize, Serialize};
 
 use super::locks::{LockKind, ServerLocks};
@@ -64,26 +64,26 @@ impl Fences {
     }
 
     /// The latest epoch of a server that this service has seen.
-    pub(super) fn epoch(&self, vps: VpsId) -> Result<Epoch, Problem> {
-        Ok(records::read::<Record>(&self.path(vps))?.unwrap_or_default().epoch)
+    pub(super) fn epoch(&self, server: ServerId) -> Result<Epoch, Problem> {
+        Ok(records::read::<Record>(&self.path(server))?.unwrap_or_default().epoch)
     }
 
-    pub(super) fn is_wiped(&self, vps: VpsId) -> bool {
-        self.record(vps).is_wiped
+    pub(super) fn is_wiped(&self, server: ServerId) -> bool {
+        self.record(server).is_wiped
     }
 
     /// The pool in which this service has made or started a server's volume.
-    pub(super) fn pool_of(&self, vps: VpsId) -> Option<String> {
-        Some(self.record(vps).volume?.0)
+    pub(super) fn pool_of(&self, server: ServerId) -> Option<String> {
+        Some(self.record(server).volume?.0)
     }
 
-    pub(super) fn record(&self, vps: VpsId) -> Record {
-        records::read(&self.path(vps)).ok().flatten().unwrap_or_default()
+    pub(super) fn record(&self, server: ServerId) -> Record {
+        records::read(&self.path(server)).ok().flatten().unwrap_or_default()
     }
 
     /// Records a server's new volume, or that it has none left.
     pub(super) fn record_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
-        let second = pool.and(self.record(fence.vps).second);
+        let second = pool.and(self.record(fence.server).second);
         self.record_volumes(fence, pool, second)
     }
 
@@ -138,7 +138,7 @@ impl Fences {
 
     /// The fence of a server once the job with this one has ended.
     fn after(&self, fence: Fence) -> Result<Fence, Problem> {
-        Ok(Fence { epoch: self.epoch(fence.vps)?.max(fence.epoch.next()), ..fence })
+        Ok(Fence { epoch: self.epoch(fence.server)?.max(fence.epoch.next()), ..fence })
     }
 
     fn change(
@@ -146,12 +146,12 @@ impl Fences {
         fence: Fence,
         edit: impl FnOnce(&mut Record) -> Result<(), Problem>,
     ) -> Result<Record, Problem> {
-        let _guard = self.locks.take(fence.vps, LockKind::Volume, &CallContext::default())?;
-        let path = self.path(fence.vps);
+        let _guard = self.locks.take(fence.server, LockKind::Volume, &CallContext::default())?;
+        let path = self.path(fence.server);
         let before: Record = records::read(&path)?.unwrap_or_default();
         if fence.epoch < before.epoch {
-            let (vps, given, seen) = (fence.vps, fence.epoch, before.epoch);
-            let detail = format!("this host is no longer owner of {vps} (epoch {given} < {seen})");
+            let (server, given, seen) = (fence.server, fence.epoch, before.epoch);
+            let detail = format!("this host is no longer owner of {server} (epoch {given} < {seen})");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         let is_wiped = before.is_wiped && fence.epoch == before.epoch;
@@ -163,8 +163,8 @@ impl Fences {
         Ok(after)
     }
 
-    fn path(&self, vps: VpsId) -> PathBuf {
-        self.folder.join(format!("{vps}.json"))
+    fn path(&self, server: ServerId) -> PathBuf {
+        self.folder.join(format!("{server}.json"))
     }
 }
 
@@ -176,7 +176,7 @@ impl Record {
 
     fn refuse_if_wiped(&self, fence: Fence) -> Result<(), Problem> {
         if self.is_wiped {
-            let detail = format!("{} was removed from this host in epoch {}", fence.vps, fence.epoch);
+            let detail = format!("{} was removed from this host in epoch {}", fence.server, fence.epoch);
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         Ok(())

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::session::{GuestPath, Replaced};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use rustix::io::Errno;
 
 pub(super) use self::install::has_staged_files;
@@ -53,13 +53,13 @@ impl Service {
                 return Err(invalid(MACHINES_NOT_SUPPORTED));
             }
             let snapshot =
-                session.cancelling(|context| self.open_snapshot(&pool, (file.vps, point), context))?;
+                session.cancelling(|context| self.open_snapshot(&pool, (file.server, point), context))?;
             return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
         }
-        if self.is_machine(file.vps)? {
-            return super::agent::files::download(&self.machine(file.vps)?, file, session);
+        if self.is_machine(file.server)? {
+            return super::agent::files::download(&self.machine(file.server)?, file, session);
         }
-        let server_dir = self.server_dirs.of(file.vps);
+        let server_dir = self.server_dirs.of(file.server);
         let files = self.guest_files(&server_dir)?;
         download::send(&files, file, session)?;
         // A wipe or a rollback takes files away under a download, which would then be incomplete.
@@ -91,24 +91,24 @@ impl Service {
     /// Returns what it has replaced; `None` for a machine, whose own programs do the work.
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<Option<Replaced>, Problem> {
         checked_path(&file.path)?;
-        if self.is_machine(file.vps)? {
-            return super::agent::files::upload(&self.machine(file.vps)?, file, session).map(|()| None);
+        if self.is_machine(file.server)? {
+            return super::agent::files::upload(&self.machine(file.server)?, file, session).map(|()| None);
         }
-        let (server_dir, (pool, _)) = (self.server_dirs.of(file.vps), self.container_volume(file.vps)?);
-        let epoch = self.fences.epoch(file.vps)?;
+        let (server_dir, (pool, _)) = (self.server_dirs.of(file.server), self.container_volume(file.server)?);
+        let epoch = self.fences.epoch(file.server)?;
         plan::check_target(&self.guest_files(&server_dir)?, file)?;
         session.cancelling(|context| {
             let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
-            let headroom = self.headroom(file.vps, &pool).unwrap_or(u64::MAX);
+            let headroom = self.headroom(file.server, &pool).unwrap_or(u64::MAX);
             session.accept()?;
             let spool = Spool::receive(folder.path(), file, session.input(), headroom)?;
-            let _lock = self.locks.take(file.vps, LockKind::Volume, context)?;
+            let _lock = self.locks.take(file.server, LockKind::Volume, context)?;
             self.finish_interrupted_work(&server_dir);
             // The server may have been started, stopped or wiped meanwhile.
             let files = self.guest_files(&server_dir)?;
             // A move or a rollback stops the server in a new epoch. It may have taken its last
             // snapshot already, and would then remove the upload with this volume.
-            if self.fences.epoch(file.vps)? != epoch {
+            if self.fences.epoch(file.server)? != epoch {
                 return Err(failed("the server was moved or rolled back during the copy; try again"));
             }
             let plan = Plan::new(&files, file, &spool)?;
@@ -117,11 +117,11 @@ impl Service {
     }
 
     /// The pool and the folder of a container's volume. Refuses a virtual machine.
-    pub(super) fn container_volume(&self, vps: VpsId) -> Result<(String, PathBuf), Problem> {
-        match self.find_pool(vps)? {
+    pub(super) fn container_volume(&self, server: ServerId) -> Result<(String, PathBuf), Problem> {
+        match self.find_pool(server)? {
             Some((pool, (store, folder))) if store.kind().engine() == EngineKind::Lxc => Ok((pool, folder)),
             Some(_) => Err(invalid(MACHINES_NOT_SUPPORTED)),
-            None => Err(missing(format!("{vps} has no volume on this host"))),
+            None => Err(missing(format!("{server} has no volume on this host"))),
         }
     }
 
@@ -138,7 +138,7 @@ impl Service {
     fn guest_files(&self, server_dir: &ServerDir) -> Result<GuestFiles, Problem> {
         match RunningContainer::find(server_dir)?.filter(|_| !is_test_boot(server_dir)) {
             Some(container) => container.files(),
-            None => GuestFiles::of_volume(&self.container_volume(server_dir.vps)?.1),
+            None => GuestFiles::of_volume(&self.container_volume(server_dir.server)?.1),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{FilterReport, Isolation, PortVisits, RunConfig};
 use log_format::event::{Mac, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{ServerDirs, guest};
 use crate::context::CallContext;
@@ -41,11 +41,11 @@ pub(super) struct Filters {
 struct State {
     isolation: Isolation,
     /// The servers that have no process yet, and whose filters must stay all the same.
-    starting: BTreeSet<VpsId>,
+    starting: BTreeSet<ServerId>,
 }
 
 /// Marks a server as starting until it is dropped.
-pub(super) struct Starting<'a>(&'a Filters, VpsId);
+pub(super) struct Starting<'a>(&'a Filters, ServerId);
 
 impl Drop for Starting<'_> {
     fn drop(&mut self) {
@@ -78,8 +78,8 @@ impl Filters {
         let mut state = held(&self.state);
         PortFiles(&server_dir.folder).forget_last_run()?;
         self.apply(&state.isolation, server_dir, Settings::of(definition))?;
-        state.starting.insert(server_dir.vps);
-        Ok(Starting(self, server_dir.vps))
+        state.starting.insert(server_dir.server);
+        Ok(Starting(self, server_dir.server))
     }
 
     /// Gives a running server the filter of a definition; see [`Settings::following`].
@@ -138,24 +138,24 @@ impl Filters {
         for server_dir in self.server_dirs.all() {
             let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
             let packets =
-                noticed.packets(&server_dir.folder, &settings, &Access::of(isolation, server_dir.vps, &settings))?;
+                noticed.packets(&server_dir.folder, &settings, &Access::of(isolation, server_dir.server, &settings))?;
             if !packets.is_empty() && guest(&server_dir).is_some() {
-                reports.push(FilterReport { vps: server_dir.vps, packets });
+                reports.push(FilterReport { server: server_dir.server, packets });
             }
         }
         Ok(reports)
     }
 
     /// Who has reached the ports of a server; `None` if it does not run, or its filter notes none.
-    pub(super) fn visits(&self, vps: VpsId) -> Result<Option<PortVisits>, Problem> {
-        let server_dir = self.server_dirs.of(vps);
+    pub(super) fn visits(&self, server: ServerId) -> Result<Option<PortVisits>, Problem> {
+        let server_dir = self.server_dirs.of(server);
         let files = PortFiles(&server_dir.folder);
         let Some(settings) = files.settings() else { return Ok(None) };
         if guest(&server_dir).is_none() || files.is_unguarded() {
             return Ok(None);
         }
         let found = visits::read(&self.table, &server_dir.folder, &settings).failed_to("read a server's visitors")?;
-        let phones = Access::of(&held(&self.state).isolation, vps, &settings).phones.to_vec();
+        let phones = Access::of(&held(&self.state).isolation, server, &settings).phones.to_vec();
         Ok(found.map(|found| PortVisits { phones, ..found }))
     }
 
@@ -189,7 +189,7 @@ impl Filters {
             (Vec::new(), Vec::new(), BTreeSet::new(), Ok(()));
         for server_dir in self.server_dirs.all() {
             let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
-            if !state.starting.contains(&server_dir.vps) && guest(&server_dir).is_none() {
+            if !state.starting.contains(&server_dir.server) && guest(&server_dir).is_none() {
                 ended.push(server_dir);
                 continue;
             }
@@ -219,7 +219,7 @@ impl Filters {
         let needs_rules = settings.needs_rules();
         match self.load(isolation, &[self.saved(isolation, server_dir, settings)?]) {
             Err(problem) if !needs_rules => {
-                tracing::warn!(vps = %server_dir.vps, "a server runs without its filter: {problem}");
+                tracing::warn!("vps" = %server_dir.server, "a server runs without its filter: {problem}");
                 Ok(())
             }
             outcome => outcome,
@@ -227,7 +227,7 @@ impl Filters {
     }
 
     fn server(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> FilteredServer {
-        let access = Access::of(isolation, server_dir.vps, &settings);
+        let access = Access::of(isolation, server_dir.server, &settings);
         let cards = settings.cards.iter().map(|card| {
             PortRules::new(&self.table, CardId::of(&server_dir.folder, card.number), card, &settings, &access)
         });
@@ -252,7 +252,7 @@ impl Filters {
         let has_inbound = outcome.is_ok() && self.table.has_egress;
         if let Err(problem) = &outcome {
             let [server] = servers else { return outcome };
-            tracing::warn!(vps = %server.server_dir.vps, "cannot load a server's inbound rules: {problem}");
+            tracing::warn!("vps" = %server.server_dir.server, "cannot load a server's inbound rules: {problem}");
             outcome = self.provide(isolation, servers, PortRules::without_inbound);
         }
         for server in servers {

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 
@@ -27,7 +27,7 @@ const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 pub(super) struct Floods {
     renames: OwnedFd,
     /// The server of each watched folder. The kernel ends a watch with its folder.
-    watched: Mutex<BTreeMap<i32, VpsId>>,
+    watched: Mutex<BTreeMap<i32, ServerId>>,
 }
 
 impl Floods {
@@ -41,13 +41,13 @@ impl Floods {
 
     pub(super) fn watch(&self, server_dir: &ServerDir) {
         match inotify::add_watch(&self.renames, &server_dir.folder, WatchFlags::MOVED_TO) {
-            Ok(watch) => drop(held(&self.watched).insert(watch, server_dir.vps)),
-            Err(error) => tracing::warn!(vps = %server_dir.vps, "a server's output is not limited: {error}"),
+            Ok(watch) => drop(held(&self.watched).insert(watch, server_dir.server)),
+            Err(error) => tracing::warn!("vps" = %server_dir.server, "a server's output is not limited: {error}"),
         }
     }
 
     /// Waits a moment for servers that have filled a file.
-    fn next(&self) -> Vec<VpsId> {
+    fn next(&self) -> Vec<ServerId> {
         let _ready_or_late = poll(&mut [PollFd::new(&self.renames, PollFlags::IN)], Some(&CHECK_INTERVAL));
         let (mut buffer, mut filled) = ([MaybeUninit::uninit(); 4_096], Vec::new());
         let mut events = inotify::Reader::new(&self.renames, &mut buffer);
@@ -76,13 +76,13 @@ impl Service {
         }
         let mut slowed = BTreeMap::new();
         loop {
-            for vps in self.floods.next() {
-                if slowed.insert(vps, Instant::now()).is_none() {
-                    lxc::slow_down_monitor(&self.server_dirs.of(vps), true);
+            for server in self.floods.next() {
+                if slowed.insert(server, Instant::now()).is_none() {
+                    lxc::slow_down_monitor(&self.server_dirs.of(server), true);
                 }
             }
-            for (vps, _) in slowed.extract_if(.., |_, last| CALM_AFTER <= last.elapsed()) {
-                lxc::slow_down_monitor(&self.server_dirs.of(vps), false);
+            for (server, _) in slowed.extract_if(.., |_, last| CALM_AFTER <= last.elapsed()) {
+                lxc::slow_down_monitor(&self.server_dirs.of(server), false);
             }
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::{Connection, LimitUsage, Gauges};
 use log_format::event::EngineKind;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::locks::LockKind;
 use super::runs::LiveRun;
@@ -24,7 +24,7 @@ const MEASURE_INTERVAL: Duration = NetworkRepairer::POLL_INTERVAL;
 
 /// The last measurements of each running server.
 #[derive(Default)]
-pub(super) struct Readings(Mutex<BTreeMap<VpsId, Reading>>);
+pub(super) struct Readings(Mutex<BTreeMap<ServerId, Reading>>);
 
 #[derive(Default, Clone, Copy)]
 struct Reading {
@@ -38,38 +38,38 @@ struct Reading {
 }
 
 impl Readings {
-    pub(super) fn note_disk(&self, vps: VpsId, fill: Option<LimitUsage>) {
-        held(&self.0).entry(vps).and_modify(|reading| reading.gauges.disk = fill);
+    pub(super) fn note_disk(&self, server: ServerId, fill: Option<LimitUsage>) {
+        held(&self.0).entry(server).and_modify(|reading| reading.gauges.disk = fill);
     }
 }
 
 impl Service {
-    pub(super) fn gauges_of(&self, vps: VpsId, run: &LiveRun) -> Gauges {
-        let last = held(&self.readings.0).get(&vps).filter(|last| last.run == run.id).map(|last| last.gauges);
+    pub(super) fn gauges_of(&self, server: ServerId, run: &LiveRun) -> Gauges {
+        let last = held(&self.readings.0).get(&server).filter(|last| last.run == run.id).map(|last| last.gauges);
         let gauges = last.unwrap_or_default();
-        let ended = self.require_lease(vps).err().map(|_| Connection::LeaseEnded);
-        Gauges { connection: ended.or(gauges.connection), snapshot: self.pending_undos.of(vps), ..gauges }
+        let ended = self.require_lease(server).err().map(|_| Connection::LeaseEnded);
+        Gauges { connection: ended.or(gauges.connection), snapshot: self.pending_undos.of(server), ..gauges }
     }
 
     pub(super) fn watch_gauges(self: &Arc<Self>) {
-        let mut repairers = BTreeMap::<(VpsId, u32), NetworkRepairer>::new();
+        let mut repairers = BTreeMap::<(ServerId, u32), NetworkRepairer>::new();
         loop {
             let runs = self.runs.live();
-            repairers.retain(|(vps, id), _| runs.get(vps).is_some_and(|run| run.id == *id));
-            held(&self.readings.0).retain(|vps, last| runs.get(vps).is_some_and(|run| run.id == last.run));
+            repairers.retain(|(server, id), _| runs.get(server).is_some_and(|run| run.id == *id));
+            held(&self.readings.0).retain(|server, last| runs.get(server).is_some_and(|run| run.id == last.run));
             let links = if runs.is_empty() { None } else { netlink::links().ok() };
-            for (vps, run) in runs {
-                let server_dir = self.server_dirs.of(vps);
-                let repairer = repairers.entry((vps, run.id)).or_default();
+            for (server, run) in runs {
+                let server_dir = self.server_dirs.of(server);
+                let repairer = repairers.entry((server, run.id)).or_default();
                 let found = links.as_ref().and_then(|links| connection(self, &server_dir, &run, links, repairer));
                 let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
-                let last = held(&self.readings.0).get(&vps).map(|last| last.printed);
+                let last = held(&self.readings.0).get(&server).map(|last| last.printed);
                 let printed = console::length(&server_dir.folder);
                 let is_in_emergency =
                     (last != Some(printed)).then(|| console::is_in_emergency(&server_dir.folder));
                 let lacks_port_rules = PortFiles(&server_dir.folder).is_unguarded();
                 let mut readings = held(&self.readings.0);
-                let reading = readings.entry(vps).or_default();
+                let reading = readings.entry(server).or_default();
                 if found == Some(Connection::Connected) || found == reading.found {
                     reading.gauges.connection = found;
                 }
@@ -112,7 +112,7 @@ fn connection(
     });
     // A request that changes the server's addresses holds this lock.
     if repairer.is_due(losses)
-        && let Some(_lock) = service.locks.try_take(server_dir.vps, LockKind::Power)
+        && let Some(_lock) = service.locks.try_take(server_dir.server, LockKind::Power)
     {
         network_losses::restore(server_dir, guest.as_ref());
     }

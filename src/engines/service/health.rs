@@ -56,7 +56,7 @@ fn running_state_with_links(server_dir: &ServerDir, guest: &dyn Guest, links: Op
     let lacks_filter = PortFiles(&server_dir.folder).needs_repair();
     let state = guest.state();
     Running {
-        vps: server_dir.vps,
+        server: server_dir.server,
         mac: state.mac,
         is_impaired: is_cut || lacks_filter || state.pause.is_some() || state.is_outdated,
     }
@@ -86,7 +86,7 @@ impl Service {
         };
         let runs = self.runs.live();
         let may_hang =
-            |server_dir: &ServerDir| runs.get(&server_dir.vps).is_none_or(|run| run.engine == EngineKind::Qemu);
+            |server_dir: &ServerDir| runs.get(&server_dir.server).is_none_or(|run| run.engine == EngineKind::Qemu);
         thread::scope(|scope| {
             let begin =
                 |server| thread::Builder::new().spawn_scoped(scope, move || running_state(server)).ok();
@@ -131,7 +131,7 @@ impl Service {
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         guest.reconfigure(definition)?;
-        tracing::info!(vps = %server_dir.vps, "gave a running server its addresses and options");
+        tracing::info!("vps" = %server_dir.server, "gave a running server its addresses and options");
         record_bridges(server_dir, Some(definition))?;
         // Only now does the filter stop passing the addresses that the server has lost.
         self.filters.follow(server_dir, definition)
@@ -149,9 +149,9 @@ impl Service {
             (None, _) => Ok(()),
         };
         if let Err(problem) =
-            self.pools.get(&definition.pool).and_then(|store| store.volume(server_dir.vps)).and_then(update)
+            self.pools.get(&definition.pool).and_then(|store| store.volume(server_dir.server)).and_then(update)
         {
-            tracing::warn!(vps = %server_dir.vps, "cannot update a server's files: {problem}");
+            tracing::warn!("vps" = %server_dir.server, "cannot update a server's files: {problem}");
         }
     }
 
@@ -199,7 +199,7 @@ fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) ->
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
             bridges::ensure_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
             files.attach(card.number, &links()?, port, bridge)?;
-            tracing::info!(vps = %server_dir.vps, %bridge, "plugged a server in again");
+            tracing::info!("vps" = %server_dir.server, %bridge, "plugged a server in again");
         }
     }
     noted.map_or_else(|| record_bridges(server_dir, Some(definition)), |_| Ok(()))

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use engine_protocol::session::Exec;
 use engine_protocol::{HealthProbe, NicConfig, HealthCheck, HealthCheckResult};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
@@ -48,35 +48,35 @@ const MAX_COMMANDS: usize = 128;
 
 /// The servers in which a command runs, or is being killed.
 #[derive(Default)]
-pub(super) struct RunningChecks(Mutex<BTreeSet<VpsId>>);
+pub(super) struct RunningChecks(Mutex<BTreeSet<ServerId>>);
 
 /// Takes a reply with the number of its question.
 type Replies = Sender<(usize, Answer)>;
 
 impl Service {
-    pub(super) fn check_health(self: &Arc<Self>, health_checks: Vec<HealthCheck>) -> Vec<(VpsId, HealthCheckResult)> {
+    pub(super) fn check_health(self: &Arc<Self>, health_checks: Vec<HealthCheck>) -> Vec<(ServerId, HealthCheckResult)> {
         let (deadline, runs) = (Instant::now() + REQUEST_TIMEOUT, self.runs.live());
-        let mut replies = Vec::from_iter(health_checks.iter().map(|health_check| (health_check.vps, HealthCheckResult::Unknown)));
+        let mut replies = Vec::from_iter(health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)));
         let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
         let mut cards = BTreeMap::new();
-        for (number, HealthCheck { vps, probe }) in health_checks.into_iter().enumerate() {
-            let Some(run) = runs.get(&vps) else { continue };
+        for (number, HealthCheck { server, probe }) in health_checks.into_iter().enumerate() {
+            let Some(run) = runs.get(&server) else { continue };
             let slot = (number, sender.clone());
             match (run.engine, probe) {
                 (_, HealthProbe::Sip { port: 0, .. }) => {}
                 // No question passes the port of a machine that the kernel has unplugged.
-                (EngineKind::Qemu, _) if self.require_lease(vps).is_err() => {}
+                (EngineKind::Qemu, _) if self.require_lease(server).is_err() => {}
                 (_, HealthProbe::Sip { card: Some(card), port }) if card.bridge.is_some() => {
                     cards.insert(number, card.clone());
-                    let target = self.target_or_ask_later((vps, run), (card, port), slot);
+                    let target = self.target_or_ask_later((server, run), (card, port), slot);
                     by_sip.extend(target.map(|target| (number, target)));
                 }
                 (EngineKind::Lxc, HealthProbe::Sip { card, port }) => {
                     by_sip.push((number, target_without_port(&run.pidfd, card.as_ref(), port)));
                 }
-                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command((vps, run), line, slot),
-                (EngineKind::Lxc, HealthProbe::Gateway(card)) => self.ask_gateway(vps, run, card, slot),
-                (EngineKind::Qemu, HealthProbe::Gateway(card)) => self.ask_gateway_of_machine(vps, card, slot),
+                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command((server, run), line, slot),
+                (EngineKind::Lxc, HealthProbe::Gateway(card)) => self.ask_gateway(server, run, card, slot),
+                (EngineKind::Qemu, HealthProbe::Gateway(card)) => self.ask_gateway_of_machine(server, card, slot),
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
@@ -84,21 +84,21 @@ impl Service {
         while let Ok((number, Answer { reply, software })) =
             received.recv_timeout(deadline.saturating_duration_since(Instant::now()))
         {
-            if let Some((vps, own)) = replies.get_mut(number) {
+            if let Some((server, own)) = replies.get_mut(number) {
                 *own = reply;
-                if let Some(run) = runs.get(vps).filter(|_| reply.is_alive()) {
-                    self.runs.set_pbx(*vps, run.id, software);
+                if let Some(run) = runs.get(server).filter(|_| reply.is_alive()) {
+                    self.runs.set_pbx(*server, run.id, software);
                 }
             }
         }
         for (number, card) in cards {
-            if let Some((vps, reply @ HealthCheckResult::Nearby)) = replies.get_mut(number)
-                && let Some(run) = runs.get(vps).filter(|run| run.engine == EngineKind::Lxc)
+            if let Some((server, reply @ HealthCheckResult::Nearby)) = replies.get_mut(number)
+                && let Some(run) = runs.get(server).filter(|run| run.engine == EngineKind::Lxc)
             {
-                self.forget_link_if_outdated(*vps);
+                self.forget_link_if_outdated(*server);
                 if misses_gateway(&run.pidfd, &card) {
                     *reply = HealthCheckResult::WithoutGateway;
-                    self.private_links.note_missing_gateway(*vps);
+                    self.private_links.note_missing_gateway(*server);
                 }
             }
         }
@@ -109,17 +109,17 @@ impl Service {
     /// which waits for the link first.
     fn target_or_ask_later(
         self: &Arc<Self>,
-        (vps, run): (VpsId, &LiveRun),
+        (server, run): (ServerId, &LiveRun),
         (card, port): (NicConfig, u16),
         (number, replies): (usize, Replies),
     ) -> Option<Target> {
-        let link = self.private_links.of(vps, run.engine, run.id, &card);
+        let link = self.private_links.of(server, run.engine, run.id, &card);
         if link.is_settled() {
             return link.target(&run.pidfd, &card, port);
         }
         let process = Arc::clone(&run.pidfd);
         let _stays_unknown = spawn_background(self, move |service| {
-            let server_dir = service.server_dirs.of(vps);
+            let server_dir = service.server_dirs.of(server);
             thread::scope(|scope| {
                 let _is_asked_from_nearby =
                     thread::Builder::new().spawn_scoped(scope, || link.open(&server_dir, &card));
@@ -135,14 +135,14 @@ impl Service {
 
     fn ask_gateway(
         self: &Arc<Self>,
-        vps: VpsId,
+        server: ServerId,
         run: &LiveRun,
         card: NicConfig,
         (number, replies): (usize, Replies),
     ) {
         let route = route_inside(&run.pidfd, Some(&card));
         let _stays_unknown = spawn_background(self, move |service| {
-            let name = CardNames::read(&service.server_dirs.of(vps).folder).name_of(card.number);
+            let name = CardNames::read(&service.server_dirs.of(server).folder).name_of(card.number);
             let reply = route.enter(|| resolve_gateway(&card, &name)).unwrap_or(HealthCheckResult::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
@@ -151,12 +151,12 @@ impl Service {
     /// A machine remembers its gateway through a live move, so a stand-in asks in its name.
     fn ask_gateway_of_machine(
         self: &Arc<Self>,
-        vps: VpsId,
+        server: ServerId,
         card: NicConfig,
         (number, replies): (usize, Replies),
     ) {
         let _stays_unknown = spawn_background(self, move |service| {
-            let server_dir = service.server_dirs.of(vps);
+            let server_dir = service.server_dirs.of(server);
             // A machine gets a new MAC address only at its next start.
             let mac = guest(&server_dir).and_then(|guest| guest.state().mac).unwrap_or(card.mac);
             let port = ports::tap_name(&server_dir.name, 0);
@@ -177,13 +177,13 @@ impl Service {
         let process = Arc::new(main.pidfd);
         let target = match (main.engine, probe) {
             (_, HealthProbe::Sip { card: Some(card), port }) => {
-                match self.route_to(server_dir.vps, card) {
+                match self.route_to(server_dir.server, card) {
                     // It has begun to reboot, or has ended.
                     Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
                     Err(problem) => return Err(problem),
                     Ok(_) => self
                         .private_links
-                        .of(server_dir.vps, main.engine, main.identity.0, card)
+                        .of(server_dir.server, main.engine, main.identity.0, card)
                         .target(&process, card, *port),
                 }
             }
@@ -205,34 +205,34 @@ impl Service {
 
     fn ask_by_command(
         self: &Arc<Self>,
-        (vps, run): (VpsId, &LiveRun),
+        (server, run): (ServerId, &LiveRun),
         line: String,
         (number, replies): (usize, Replies),
     ) {
         let mut running = held(&self.checks.0);
         // A command would be frozen with its container, or the last one has outlived its kill.
-        if run.pause.is_some() || running.contains(&vps) {
+        if run.pause.is_some() || running.contains(&server) {
             let _too_late = replies.send((number, HealthCheckResult::Silent.into()));
             return;
         }
         let work = move |service: &Arc<Self>| {
-            let (reply, overdue) = match start_command(&service.server_dirs.of(vps), line) {
+            let (reply, overdue) = match start_command(&service.server_dirs.of(server), line) {
                 Ok(command) => await_command(command),
                 Err(_) => (HealthCheckResult::Unknown, None),
             };
             if overdue.is_none() {
-                held(&service.checks.0).remove(&vps);
+                held(&service.checks.0).remove(&server);
             }
             // The reply goes first, since a kill can take seconds.
             let _too_late = replies.send((number, reply.into()));
             drop(replies);
             if let Some(command) = overdue {
                 drop(command);
-                held(&service.checks.0).remove(&vps);
+                held(&service.checks.0).remove(&server);
             }
         };
         if running.len() < MAX_COMMANDS && spawn_background(self, work).is_ok() {
-            running.insert(vps);
+            running.insert(server);
         }
     }
 }

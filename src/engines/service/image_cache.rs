@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{ImageId, VpsId};
+use log_format::ids::{ImageId, ServerId};
 
 use super::locks::LockKind;
 use super::{Service, folder};
@@ -32,7 +32,7 @@ impl Service {
     /// needed.
     pub(super) fn draft_from_cache(
         &self,
-        vps: VpsId,
+        server: ServerId,
         pool: &str,
         base: Base<'_>,
         context: &CallContext,
@@ -41,7 +41,7 @@ impl Service {
         let image = ImageId::new(base.fingerprint.as_bytes().first_chunk().copied().unwrap_or_default());
         let record = self.cache_records(pool).join(image.to_string());
         let _lock = self.locks.take(image.snapshot().0, LockKind::Volume, context)?;
-        match store.draft_from_image(vps, image.snapshot(), context) {
+        match store.draft_from_image(server, image.snapshot(), context) {
             Err(problem) if problem.code == ProblemCode::Missing => {}
             Err(problem) => return Err(problem),
             Ok(draft) => return record_use(&record).map(|_| draft).failed_to("record the use of an image"),
@@ -51,7 +51,7 @@ impl Service {
             record_use(&record).and_then(|file| file.sync_all()).failed_to("record the use of an image")
         })?;
         self.evict_cached_images(pool, MAX_ENTRIES);
-        store.draft_from_image(vps, image.snapshot(), context)
+        store.draft_from_image(server, image.snapshot(), context)
     }
 
     /// Calls `create`. If the pool lacks room, it empties the pool's cache and calls `create`

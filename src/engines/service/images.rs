@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::session::MAX_BODY;
 use engine_protocol::{Contents, EngineResponse, ServerSource, image_pool};
 use log_format::event::{EngineKind, Problem, ProblemCode};
-use log_format::ids::{ImageId, VpsId};
+use log_format::ids::{ImageId, ServerId};
 
 use super::Service;
 use super::locks::LockKind;
@@ -35,12 +35,12 @@ impl Service {
     /// The answer once a volume is made. It tells if the image file was the export of a server.
     pub(super) fn describe_new_volume(
         &self,
-        vps: VpsId,
+        server: ServerId,
         contents: &Contents,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         if matches!(contents, Contents::Image(_))
-            && let Some((store, volume)) = self.find_volume(vps)?
+            && let Some((store, volume)) = self.find_volume(server)?
             && store.kind().engine() == EngineKind::Lxc
             && Launch::read(&volume)?.is_from_export
         {
@@ -78,8 +78,8 @@ impl Service {
             return measure(self.open_image(image, pool, context)?.path());
         }
         self.with_space(pool, context, || {
-            if let Some(ServerSource(vps)) = server {
-                return self.with_copy_of_volume(vps, context, |volume| {
+            if let Some(ServerSource(server_id)) = server {
+                return self.with_copy_of_volume(server_id, context, |volume| {
                     self.store_image(image, pool, context, |draft| {
                         images::copy_server(volume, draft, context)?;
                         guest::withhold_keys(draft)?;
@@ -132,7 +132,7 @@ impl Service {
     /// one.
     pub(super) fn make_draft(
         &self,
-        vps: VpsId,
+        server: ServerId,
         pool: &str,
         source: &VolumeSource<'_>,
         context: &CallContext,
@@ -145,7 +145,7 @@ impl Service {
             images::check(source)?;
         }
         if let Contents::Added(image) = source.contents {
-            let folder = store.draft_from_image(vps, image.snapshot(), context);
+            let folder = store.draft_from_image(server, image.snapshot(), context);
             if shared.is_some() {
                 store.remove_snapshot(image.snapshot().0, image.snapshot().1)?;
             }
@@ -155,14 +155,14 @@ impl Service {
             && let Some(base) = Base::of_volume(source, context)?
         {
             if shared.is_some() {
-                let folder = store.draft(vps, None, context)?;
+                let folder = store.draft(server, None, context)?;
                 return base.unpack(&folder, context).map(|()| Draft { folder, is_from_image: false });
             }
-            return self.draft_from_cache(vps, pool, base, context).map(from_image);
+            return self.draft_from_cache(server, pool, base, context).map(from_image);
         }
         let from =
             if let Contents::Point { of, point } = source.contents { Some((*of, *point)) } else { None };
-        let foreign = shared.zip(from).filter(|(_, (of, _))| *of != vps);
+        let foreign = shared.zip(from).filter(|(_, (of, _))| *of != server);
         if let Some((shared, key)) = foreign {
             copy_snapshot(
                 [self.pools.get(&image_pool(shared, key.0))?.as_ref(), store.as_ref()],
@@ -170,7 +170,7 @@ impl Service {
                 context,
             )?;
         }
-        let folder = store.draft(vps, from, context)?;
+        let folder = store.draft(server, from, context)?;
         foreign.map_or(Ok(()), |(_, (of, point))| store.remove_snapshot(of, point))?;
         Ok(Draft { folder, is_from_image: false })
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use engine_protocol::fencing::FencedServer;
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use super::DEFAULT_GRACE_PERIOD;
@@ -34,7 +34,7 @@ pub(super) struct Leases {
     /// keep the watchdog from stopping a server in time.
     current: Mutex<Table>,
     /// The grace periods as they are on disk, so that their file is synced only when they change.
-    saved: Mutex<Vec<(VpsId, Duration)>>,
+    saved: Mutex<Vec<(ServerId, Duration)>>,
 }
 
 /// What happens to a running server when its lease ends.
@@ -52,18 +52,18 @@ pub(super) struct Change<'a> {
     pub(super) sequence: Option<Duration>,
     pub(super) end: Duration,
     pub(super) expiry: Expiry,
-    pub(super) released: &'a [VpsId],
-    pub(super) renewed: &'a [(VpsId, u32)],
-    pub(super) revoked: &'a [VpsId],
+    pub(super) released: &'a [ServerId],
+    pub(super) renewed: &'a [(ServerId, u32)],
+    pub(super) revoked: &'a [ServerId],
     /// The renewed servers whose leases their gateways renew, too.
     pub(super) fenced: &'a [FencedServer],
 }
 
 #[derive(Clone, Default)]
 struct Table {
-    leases: BTreeMap<VpsId, Lease>,
+    leases: BTreeMap<ServerId, Lease>,
     /// It has only servers with a lease whose end the kernel keeps.
-    fenced: BTreeMap<VpsId, FencedServer>,
+    fenced: BTreeMap<ServerId, FencedServer>,
     /// The highest sequence that was applied in this boot.
     sequence: Duration,
     /// Counts the changes that did more than extend leases.
@@ -80,12 +80,12 @@ struct Lease {
 #[derive(Default, Serialize, Deserialize)]
 struct ExpiryTimes {
     boot: String,
-    ends: Vec<(VpsId, Duration)>,
+    ends: Vec<(ServerId, Duration)>,
     #[serde(default)]
     sequence: Duration,
     /// The servers with [`Expiry::Unplug`], sorted.
     #[serde(default)]
-    unplugs: Vec<VpsId>,
+    unplugs: Vec<ServerId>,
     #[serde(default)]
     fenced: Vec<FencedServer>,
 }
@@ -95,11 +95,11 @@ pub(super) fn boot_id() -> Result<String, Problem> {
 }
 
 /// The deadline of a server's ports as it is on disk; `None` if they have none.
-pub(super) fn saved_deadline(directory: &Path, vps: VpsId) -> Result<Option<Deadline>, Problem> {
+pub(super) fn saved_deadline(directory: &Path, server: ServerId) -> Result<Option<Deadline>, Problem> {
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
-    let end = times.ends.iter().find_map(|(leased, end)| (*leased == vps).then_some(*end));
-    let fence = times.fenced.into_iter().find(|own| own.vps == vps);
-    Ok(end.filter(|_| times.unplugs.contains(&vps)).map(|end| Deadline { end, fence }))
+    let end = times.ends.iter().find_map(|(leased, end)| (*leased == server).then_some(*end));
+    let fence = times.fenced.into_iter().find(|own| own.server == server);
+    Ok(end.filter(|_| times.unplugs.contains(&server)).map(|end| Deadline { end, fence }))
 }
 
 impl ExpiryTimes {
@@ -110,13 +110,13 @@ impl ExpiryTimes {
 }
 
 impl Table {
-    fn fenced_after(&self, change: &Change<'_>) -> BTreeMap<VpsId, FencedServer> {
+    fn fenced_after(&self, change: &Change<'_>) -> BTreeMap<ServerId, FencedServer> {
         let (mut fenced, renewed) =
             (self.fenced.clone(), BTreeSet::from_iter(change.renewed.iter().map(|own| own.0)));
-        change.released.iter().chain(&renewed).for_each(|vps| _ = fenced.remove(vps));
-        let is_kept = |own: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&own.vps);
-        fenced.extend(change.fenced.iter().filter(is_kept).map(|own| (own.vps, own.clone())));
-        change.revoked.iter().for_each(|vps| _ = fenced.remove(vps));
+        change.released.iter().chain(&renewed).for_each(|server| _ = fenced.remove(server));
+        let is_kept = |own: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&own.server);
+        fenced.extend(change.fenced.iter().filter(is_kept).map(|own| (own.server, own.clone())));
+        change.revoked.iter().for_each(|server| _ = fenced.remove(server));
         fenced
     }
 
@@ -127,12 +127,12 @@ impl Table {
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         let (mut leases, end, expiry) = (self.leases.clone(), change.end, change.expiry);
-        change.released.iter().for_each(|vps| _ = leases.remove(vps));
-        for (vps, seconds) in change.renewed {
-            leases.insert(*vps, Lease { end, grace: Duration::from_secs((*seconds).into()), expiry });
+        change.released.iter().for_each(|server| _ = leases.remove(server));
+        for (server, seconds) in change.renewed {
+            leases.insert(*server, Lease { end, grace: Duration::from_secs((*seconds).into()), expiry });
         }
-        for vps in change.revoked {
-            let lease = leases.entry(*vps).or_insert(Lease { end: now, grace: DEFAULT_GRACE_PERIOD, expiry });
+        for server in change.revoked {
+            let lease = leases.entry(*server).or_insert(Lease { end: now, grace: DEFAULT_GRACE_PERIOD, expiry });
             // A server that the kernel has unplugged must not return to the network for its stop.
             let expiry = if lease.expiry == Expiry::Unplug { Expiry::Unplug } else { expiry };
             *lease = Lease { end: lease.end.min(now), expiry, ..*lease };
@@ -140,13 +140,13 @@ impl Table {
         if leases.len() > MAX_LEASES {
             return Err(invalid(format!("a host keeps at most {MAX_LEASES} leases")));
         }
-        let is_extended = |(vps, old): (&VpsId, &Lease)| {
-            let new = leases.get(vps);
+        let is_extended = |(server, old): (&ServerId, &Lease)| {
+            let new = leases.get(server);
             new.is_some_and(|new| new.end >= old.end && (new.grace, new.expiry) == (old.grace, old.expiry))
         };
         let fenced = self.fenced_after(change);
-        let ways = |all: &BTreeMap<VpsId, FencedServer>| {
-            Vec::from_iter(all.values().map(|own| (own.vps, own.network.clone(), own.address)))
+        let ways = |all: &BTreeMap<ServerId, FencedServer>| {
+            Vec::from_iter(all.values().map(|own| (own.server, own.network.clone(), own.address)))
         };
         let is_extension = leases.len() == self.leases.len()
             && self.leases.iter().all(is_extended)
@@ -161,17 +161,17 @@ impl Table {
 impl Leases {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
         let boot = boot_id()?;
-        let saved: Vec<(VpsId, Duration)> =
+        let saved: Vec<(ServerId, Duration)> =
             records::read(&directory.join(GRACE_PERIODS_FILE))?.unwrap_or_default();
         let times = ExpiryTimes::read(directory, &boot).unwrap_or_default();
         let ends = BTreeMap::from_iter(times.ends);
-        let lease = |&(vps, grace)| {
-            let expiry = times.unplugs.binary_search(&vps).map_or(Expiry::Stop, |_| Expiry::Unplug);
-            (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace, expiry })
+        let lease = |&(server, grace)| {
+            let expiry = times.unplugs.binary_search(&server).map_or(Expiry::Stop, |_| Expiry::Unplug);
+            (server, Lease { end: ends.get(&server).copied().unwrap_or_default(), grace, expiry })
         };
         let leases = BTreeMap::from_iter(saved.iter().map(lease));
-        let fenced = times.fenced.into_iter().filter(|own| leases.contains_key(&own.vps));
-        let fenced = fenced.map(|own| (own.vps, own)).collect();
+        let fenced = times.fenced.into_iter().filter(|own| leases.contains_key(&own.server));
+        let fenced = fenced.map(|own| (own.server, own)).collect();
         let table = Table { leases, fenced, sequence: times.sequence, revision: 0 };
         Ok(Self {
             directory: directory.to_owned(),
@@ -196,11 +196,11 @@ impl Leases {
 
     /// Forgets the lease of a wiped server in memory if it has expired. A valid one is kept: it may
     /// be for the server's next epoch here, which would otherwise run without a lease.
-    pub(super) fn forget_if_expired(&self, vps: VpsId) {
+    pub(super) fn forget_if_expired(&self, server: ServerId) {
         let mut table = held(&self.current);
-        if table.leases.get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
-            table.leases.remove(&vps);
-            table.fenced.remove(&vps);
+        if table.leases.get(&server).is_some_and(|lease| lease.end <= since_boot()) {
+            table.leases.remove(&server);
+            table.fenced.remove(&server);
             table.revision += 1;
         }
     }
@@ -213,9 +213,9 @@ impl Leases {
     pub(super) fn save(&self) -> Result<(), Problem> {
         let mut saved = held(&self.saved);
         let Table { leases, fenced, sequence, .. } = held(&self.current).clone();
-        let ends = leases.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
+        let ends = leases.iter().map(|(server, lease)| (*server, lease.end)).collect();
         let unplugs = leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
-        let unplugs = unplugs.map(|(vps, _)| *vps).collect();
+        let unplugs = unplugs.map(|(server, _)| *server).collect();
         records::replace_without_sync(
             &self.directory.join(EXPIRY_TIMES_FILE),
             &ExpiryTimes {
@@ -226,7 +226,7 @@ impl Leases {
                 fenced: fenced.into_values().collect(),
             },
         )?;
-        let graces: Vec<_> = leases.iter().map(|(vps, lease)| (*vps, lease.grace)).collect();
+        let graces: Vec<_> = leases.iter().map(|(server, lease)| (*server, lease.grace)).collect();
         if graces != *saved {
             records::write(&self.directory.join(GRACE_PERIODS_FILE), &graces)?;
             *saved = graces;
@@ -234,55 +234,55 @@ impl Leases {
         Ok(())
     }
 
-    pub(super) fn allow_start(&self, vps: VpsId) -> Result<(), Problem> {
-        if held(&self.current).leases.get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
-            let detail = format!("the lease of {vps} has run out; another host may run it now");
+    pub(super) fn allow_start(&self, server: ServerId) -> Result<(), Problem> {
+        if held(&self.current).leases.get(&server).is_some_and(|lease| lease.end <= since_boot()) {
+            let detail = format!("the lease of {server} has run out; another host may run it now");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         Ok(())
     }
 
-    pub(super) fn expired(&self) -> Vec<VpsId> {
+    pub(super) fn expired(&self) -> Vec<ServerId> {
         let (table, now) = (held(&self.current), since_boot());
-        table.leases.iter().filter(|(_, lease)| lease.end <= now).map(|(vps, _)| *vps).collect()
+        table.leases.iter().filter(|(_, lease)| lease.end <= now).map(|(server, _)| *server).collect()
     }
 
     /// The servers that the watchdog must stop, each with what is left of its grace period. That
     /// period counts from the expiry, so that a late stop does not overlap a start elsewhere.
-    pub(super) fn to_stop(&self) -> Vec<(VpsId, Duration)> {
+    pub(super) fn to_stop(&self) -> Vec<(ServerId, Duration)> {
         let (table, now) = (held(&self.current), since_boot());
         let due = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Stop && lease.end <= now);
-        due.map(|(vps, lease)| (*vps, (lease.end + lease.grace).saturating_sub(now))).collect()
+        due.map(|(server, lease)| (*server, (lease.end + lease.grace).saturating_sub(now))).collect()
     }
 
     /// The servers that the kernel must unplug, each with the time for that.
-    pub(super) fn deadlines(&self) -> BTreeMap<VpsId, Deadline> {
+    pub(super) fn deadlines(&self) -> BTreeMap<ServerId, Deadline> {
         let table = held(&self.current);
         let unplugs = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
         unplugs
-            .map(|(vps, lease)| (*vps, Deadline { end: lease.end, fence: table.fenced.get(vps).cloned() }))
+            .map(|(server, lease)| (*server, Deadline { end: lease.end, fence: table.fenced.get(server).cloned() }))
             .collect()
     }
 
     /// Whether its gateway renews a server's lease, too.
-    pub(super) fn is_fenced(&self, vps: VpsId) -> bool {
-        held(&self.current).fenced.contains_key(&vps)
+    pub(super) fn is_fenced(&self, server: ServerId) -> bool {
+        held(&self.current).fenced.contains_key(&server)
     }
 
-    pub(super) fn has_deadline(&self, vps: VpsId) -> bool {
-        held(&self.current).leases.get(&vps).is_some_and(|lease| lease.expiry == Expiry::Unplug)
+    pub(super) fn has_deadline(&self, server: ServerId) -> bool {
+        held(&self.current).leases.get(&server).is_some_and(|lease| lease.expiry == Expiry::Unplug)
     }
 
     /// When a server's lease ends, by the boot clock; `None` if it needs none.
-    pub(super) fn end(&self, vps: VpsId) -> Option<Duration> {
-        held(&self.current).leases.get(&vps).map(|lease| lease.end)
+    pub(super) fn end(&self, server: ServerId) -> Option<Duration> {
+        held(&self.current).leases.get(&server).map(|lease| lease.end)
     }
 
-    pub(super) fn grace(&self, vps: VpsId) -> Option<Duration> {
-        held(&self.current).leases.get(&vps).map(|lease| lease.grace)
+    pub(super) fn grace(&self, server: ServerId) -> Option<Duration> {
+        held(&self.current).leases.get(&server).map(|lease| lease.grace)
     }
 
-    pub(super) fn all(&self) -> Vec<VpsId> {
+    pub(super) fn all(&self) -> Vec<ServerId> {
         held(&self.current).leases.keys().copied().collect()
     }
 }
@@ -291,7 +291,7 @@ impl Leases {
 mod tests {
     use super::*;
 
-    const ONE: VpsId = VpsId::new([1; 16]);
+    const ONE: ServerId = ServerId::new([1; 16]);
 
     fn renewal(sequence: u64, end: u64) -> Change<'static> {
         let (sequence, end) = (Some(Duration::from_secs(sequence)), Duration::from_secs(end));
@@ -331,7 +331,7 @@ mod tests {
     fn a_refused_request_changes_nothing() {
         let mut table = Table::default();
         table.apply(&renewal(5, 20), Duration::ZERO).unwrap();
-        let crowd = Vec::from_iter((0..=MAX_LEASES as u128).map(|id| VpsId::new(id.to_be_bytes())));
+        let crowd = Vec::from_iter((0..=MAX_LEASES as u128).map(|id| ServerId::new(id.to_be_bytes())));
         for change in [renewal(4, 99), Change { revoked: &crowd, ..renewal(6, 99) }] {
             table.apply(&change, Duration::ZERO).unwrap_err();
             assert_eq!(

@@ -25,7 +25,7 @@ impl Service {
                 continue;
             }
             spawn_background(self, move |service| {
-                let _lock = service.locks.take(server_dir.vps, LockKind::Volume, &CallContext::default());
+                let _lock = service.locks.take(server_dir.server, LockKind::Volume, &CallContext::default());
                 thread::scope(|scope| {
                     for command in &commands {
                         let _started = thread::Builder::new().spawn_scoped(scope, || command.end(&server_dir));
@@ -43,7 +43,7 @@ impl Service {
         for problem in
             [self.remove_staged_files(server_dir), self.run_due_hook(server_dir)].into_iter().filter_map(Result::err)
         {
-            tracing::warn!(vps = %server_dir.vps, "cannot finish what an earlier service began: {problem}");
+            tracing::warn!("vps" = %server_dir.server, "cannot finish what an earlier service began: {problem}");
         }
     }
 }

@@ -25,7 +25,7 @@ impl Service {
         if limits.io_rate.is_some() && definition.engine == EngineKind::Lxc {
             match self.pools.get(&definition.pool).and_then(|store| store.devices()) {
                 Ok(devices) => limits.devices = devices,
-                Err(problem) => tracing::warn!(vps = %server_dir.vps, "disk I/O is not limited: {problem}"),
+                Err(problem) => tracing::warn!("vps" = %server_dir.server, "disk I/O is not limited: {problem}"),
             }
         }
         limits.write(server_dir)?;
@@ -44,13 +44,13 @@ impl Service {
         let mut boots = BTreeMap::new();
         loop {
             let former = std::mem::take(&mut boots);
-            for (vps, run) in self.runs.live() {
-                if former.get(&vps) != Some(&run.id) {
-                    let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
-                    let server_dir = self.server_dirs.of(vps);
+            for (server, run) in self.runs.live() {
+                if former.get(&server) != Some(&run.id) {
+                    let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { continue };
+                    let server_dir = self.server_dirs.of(server);
                     warn_of(&server_dir, apply(&server_dir));
                 }
-                boots.insert(vps, run.id);
+                boots.insert(server, run.id);
             }
             thread::sleep(REBOOT_CHECK_INTERVAL);
         }
@@ -65,6 +65,6 @@ pub(super) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
 /// Logs a failure. A limit that the kernel refuses must not keep a telephone system from running.
 pub(super) fn warn_of(server_dir: &ServerDir, applied: Result<(), Problem>) {
     if let Err(problem) = applied {
-        tracing::warn!(vps = %server_dir.vps, "a limit of the server does not apply: {problem}");
+        tracing::warn!("vps" = %server_dir.server, "a limit of the server does not apply: {problem}");
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{PauseReason, PoolFault, PoolFlaw, PoolLiveness, SnapshotTrouble, Liveness};
 use log_format::event::{ProblemCode, StoreKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::locks::LockKind;
 use super::runs::LiveRun;
@@ -44,9 +44,9 @@ impl Service {
     pub(super) fn liveness(&self) -> Liveness {
         let (mut servers, pools, runs) = (self.runs.liveness(), self.pools.kinds(), self.runs.live());
         for own in &mut servers {
-            own.gauges = runs.get(&own.vps).map(|run| self.gauges_of(own.vps, run)).unwrap_or_default();
+            own.gauges = runs.get(&own.server).map(|run| self.gauges_of(own.server, run)).unwrap_or_default();
             own.memory_kills =
-                own.run_millis.and_then(|run| self.runs.memory_kills(&self.server_dirs.of(own.vps), run));
+                own.run_millis.and_then(|run| self.runs.memory_kills(&self.server_dirs.of(own.server), run));
             own.pause = own
                 .pause
                 .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(PauseReason::Other));
@@ -69,11 +69,11 @@ impl Service {
     pub(super) fn watch_runs(self: &Arc<Self>) {
         let (mut next_check, mut next_search) = (Instant::now(), Instant::now() + SEARCH_INTERVAL);
         loop {
-            self.runs.due().into_iter().for_each(|vps| self.record_run(vps));
+            self.runs.due().into_iter().for_each(|server| self.record_run(server));
             let now = Instant::now();
             if next_check <= now {
                 let runs = self.runs.live();
-                runs.iter().for_each(|(vps, run)| self.check_freeze(*vps, run));
+                runs.iter().for_each(|(server, run)| self.check_freeze(*server, run));
                 self.private_links.keep_only(&runs);
                 self.check_traffic.keep_only(&runs);
                 next_check = now + CHECK_INTERVAL;
@@ -87,26 +87,26 @@ impl Service {
         }
     }
 
-    fn record_run(&self, vps: VpsId) {
-        if let Some(_lock) = self.locks.try_take(vps, LockKind::Power) {
-            self.runs.record(&self.server_dirs.of(vps));
+    fn record_run(&self, server: ServerId) {
+        if let Some(_lock) = self.locks.try_take(server, LockKind::Power) {
+            self.runs.record(&self.server_dirs.of(server));
         }
     }
 
     fn record_unwatched_runs(&self) {
         let live = self.runs.live();
-        let unwatched = self.server_dirs.all().into_iter().filter(|server_dir| !live.contains_key(&server_dir.vps));
-        unwatched.for_each(|server_dir| self.record_run(server_dir.vps));
+        let unwatched = self.server_dirs.all().into_iter().filter(|server_dir| !live.contains_key(&server_dir.server));
+        unwatched.for_each(|server_dir| self.record_run(server_dir.server));
     }
 
-    fn check_freeze(&self, vps: VpsId, run: &LiveRun) {
+    fn check_freeze(&self, server: ServerId, run: &LiveRun) {
         let pause = || lxc::is_frozen(&run.freezer_files).then_some(PauseReason::Other);
         if run.freezer_files.is_empty() || pause() == run.pause {
             return;
         }
         // A snapshot holds this lock while it keeps the container frozen.
-        let lock = self.locks.try_take(vps, LockKind::Volume);
-        self.runs.set_pause(vps, run.id, lock.as_ref().and_then(|_| pause()));
+        let lock = self.locks.try_take(server, LockKind::Volume);
+        self.runs.set_pause(server, run.id, lock.as_ref().and_then(|_| pause()));
     }
 
     pub(super) fn watch_pool_faults(self: &Arc<Self>) {
@@ -168,13 +168,13 @@ impl Service {
     /// Continues the machines that this pool has paused, if it has room again.
     fn resume_machines(&self, pool: &str) {
         let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
-        for (vps, _) in paused.filter(|(vps, _)| self.fences.pool_of(*vps).as_deref() == Some(pool)) {
-            let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
-            let Some(guest) = guest(&self.server_dirs.of(vps)) else { continue };
-            match self.require_lease(vps).and_then(|()| self.resume(guest.as_ref(), pool)) {
-                Ok(()) => tracing::info!(%vps, "continued a machine whose pool has room again"),
+        for (server, _) in paused.filter(|(server, _)| self.fences.pool_of(*server).as_deref() == Some(pool)) {
+            let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { continue };
+            let Some(guest) = guest(&self.server_dirs.of(server)) else { continue };
+            match self.require_lease(server).and_then(|()| self.resume(guest.as_ref(), pool)) {
+                Ok(()) => tracing::info!("vps" = %server, "continued a machine whose pool has room again"),
                 Err(problem) if problem.code == ProblemCode::NoSpace => {}
-                Err(problem) => tracing::warn!(%vps, "cannot continue a paused machine: {problem}"),
+                Err(problem) => tracing::warn!("vps" = %server, "cannot continue a paused machine: {problem}"),
             }
         }
     }

@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::context::CallContext;
 use crate::records::held;
@@ -25,32 +25,32 @@ pub(super) enum LockKind {
 /// The locks that are held. Only running requests hold any, which bounds the set.
 #[derive(Default)]
 pub(super) struct ServerLocks {
-    taken: Mutex<BTreeSet<(VpsId, LockKind)>>,
+    taken: Mutex<BTreeSet<(ServerId, LockKind)>>,
     freed: Condvar,
 }
 
 pub(super) struct ServerLock<'a> {
     locks: &'a ServerLocks,
-    key: (VpsId, LockKind),
+    key: (ServerId, LockKind),
 }
 
 impl ServerLocks {
     /// Takes a lock if it is free.
-    pub(super) fn try_take(&self, vps: VpsId, kind: LockKind) -> Option<ServerLock<'_>> {
-        held(&self.taken).insert((vps, kind)).then(|| ServerLock { locks: self, key: (vps, kind) })
+    pub(super) fn try_take(&self, server: ServerId, kind: LockKind) -> Option<ServerLock<'_>> {
+        held(&self.taken).insert((server, kind)).then(|| ServerLock { locks: self, key: (server, kind) })
     }
 
     pub(super) fn take(
         &self,
-        vps: VpsId,
+        server: ServerId,
         kind: LockKind,
         context: &CallContext,
     ) -> Result<ServerLock<'_>, Problem> {
         let mut taken = held(&self.taken);
         loop {
             context.check()?;
-            if taken.insert((vps, kind)) {
-                return Ok(ServerLock { locks: self, key: (vps, kind) });
+            if taken.insert((server, kind)) {
+                return Ok(ServerLock { locks: self, key: (server, kind) });
             }
             taken = self
                 .freed

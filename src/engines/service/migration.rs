@@ -15,7 +15,7 @@ use std::io::Write;
 
 use engine_protocol::{EngineResponse, Hardware, MigrationRequest, MigrationSession};
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 pub(super) use self::source::take_back;
 use super::Service;
@@ -44,9 +44,9 @@ impl Service {
         mut session: &Session,
     ) -> Result<(), Problem> {
         match request {
-            MigrationSession::Describe(vps) => {
+            MigrationSession::Describe(server) => {
                 let json =
-                    serde_json::to_vec(&self.describe_machine(vps)?.0).failed_to("describe the machine")?;
+                    serde_json::to_vec(&self.describe_machine(server)?.0).failed_to("describe the machine")?;
                 session.accept().and_then(|()| session.write_all(&json).failed_to("describe the machine"))
             }
             MigrationSession::Send(fence) => self.send_machine(fence, session),
@@ -55,9 +55,9 @@ impl Service {
     }
 
     /// A running machine, and the folder of its volume.
-    fn describe_machine(&self, vps: VpsId) -> Result<(Hardware, std::path::PathBuf), Problem> {
+    fn describe_machine(&self, server: ServerId) -> Result<(Hardware, std::path::PathBuf), Problem> {
         let (_, volume) =
-            self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
-        Ok((hardware::describe(&self.server_dirs.of(vps), &volume)?, volume))
+            self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume here")))?;
+        Ok((hardware::describe(&self.server_dirs.of(server), &volume)?, volume))
     }
 }

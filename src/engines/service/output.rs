@@ -4,7 +4,7 @@ use std::io::{BufWriter, Write};
 
 use engine_protocol::session::MAX_BODY;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::Service;
 use super::session::{CUT_CHECK_INTERVAL, Session};
@@ -12,9 +12,9 @@ use crate::console::ConsoleReader;
 use crate::problem::{IoContext, missing};
 
 impl Service {
-    pub(super) fn send_output(&self, vps: VpsId, follows: bool, session: &Session) -> Result<(), Problem> {
-        let folder = self.server_dirs.of(vps).folder;
-        self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume on this host")))?;
+    pub(super) fn send_output(&self, server: ServerId, follows: bool, session: &Session) -> Result<(), Problem> {
+        let folder = self.server_dirs.of(server).folder;
+        self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume on this host")))?;
         session.accept()?;
         let (mut reader, mut out) =
             (ConsoleReader::new(&folder), BufWriter::with_capacity(MAX_BODY, session));
@@ -22,7 +22,7 @@ impl Service {
         loop {
             // A server that has never run has no folder yet, and a wipe removes the folder.
             let has_folder = folder.exists();
-            let is_wiped = !has_folder && (had_folder || self.fences.is_wiped(vps));
+            let is_wiped = !has_folder && (had_folder || self.fences.is_wiped(server));
             had_folder = has_folder;
             reader.copy_new(&mut out).and_then(|()| out.flush()).failed_to("send the server's output")?;
             if !follows || is_wiped || session.wait_for_cut(CUT_CHECK_INTERVAL) {

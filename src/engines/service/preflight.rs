@@ -6,7 +6,7 @@ use std::sync::Arc;
 use engine_protocol::format_bytes;
 use engine_protocol::{TargetRequirements, RunConfig, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::{Service, engine, guest};
 use crate::context::CallContext;
@@ -15,38 +15,38 @@ use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::stores::{SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
-    pub(super) fn points(&self, vps: VpsId, pool: &str) -> Result<Vec<RecoveryPointId>, Problem> {
-        Ok(self.snapshots(vps, pool)?.iter().map(|snapshot| snapshot.point).collect())
+    pub(super) fn points(&self, server: ServerId, pool: &str) -> Result<Vec<RecoveryPointId>, Problem> {
+        Ok(self.snapshots(server, pool)?.iter().map(|snapshot| snapshot.point).collect())
     }
 
     /// Estimates the bytes of a full, non-incremental stream of a snapshot.
     pub(super) fn full_stream_bytes(
         &self,
-        vps: VpsId,
+        server: ServerId,
         pool: &str,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<u64, Problem> {
-        let snapshot = self.snapshots(vps, pool)?.into_iter().find(|snapshot| snapshot.point == point);
-        let header = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        let snapshot = self.snapshots(server, pool)?.into_iter().find(|snapshot| snapshot.point == point);
+        let header = StreamHeader { server, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
         self.pools.get(pool)?.estimate(&header, context)
     }
 
     pub(super) fn check(&self, needs: &TargetRequirements, context: &CallContext) -> Result<(), Problem> {
-        let TargetRequirements { vps, definition, point, is_memory_checked } = needs;
+        let TargetRequirements { server, definition, point, is_memory_checked } = needs;
         let free = match self.pools.shared(&definition.pool) {
             Ok(pool) => check_engine(definition).and_then(|()| pool.probe()).map(|()| 0)?,
             Err(_) => self.store_for(definition).and_then(|_| self.free_bytes(&definition.pool))?,
         };
         bridges::check_all(definition)?;
         // A server that already runs here needs no further memory.
-        if *is_memory_checked && guest(&self.server_dirs.of(*vps)).is_none() {
+        if *is_memory_checked && guest(&self.server_dirs.of(*server)).is_none() {
             check_memory(definition.memory_bytes)?;
         }
-        point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, context))?;
+        point.map_or(Ok(()), |point| self.check_point((*server, point), &definition.pool, free, context))?;
         // This comes last, so that it tells the cluster that all else is well.
-        let is_in_the_way = |pool: &String| *pool == definition.pool || self.fences.pool_of(*vps).is_none();
-        self.local_pool_with(*vps).filter(is_in_the_way).map_or(Ok(()), |_| Err(invalid(VOLUME_IN_THE_WAY)))
+        let is_in_the_way = |pool: &String| *pool == definition.pool || self.fences.pool_of(*server).is_none();
+        self.local_pool_with(*server).filter(is_in_the_way).map_or(Ok(()), |_| Err(invalid(VOLUME_IN_THE_WAY)))
     }
 
     /// The store of a server's pool. Fails if the server's engine cannot run it on this host.
@@ -66,29 +66,29 @@ impl Service {
         capacity.map(|capacity| capacity.free_bytes).map_err(|problem| unreadable_pool(pool, &problem))
     }
 
-    fn snapshots(&self, vps: VpsId, pool: &str) -> Result<Vec<Snapshot>, Problem> {
+    fn snapshots(&self, server: ServerId, pool: &str) -> Result<Vec<Snapshot>, Problem> {
         self.free_bytes(pool)?;
         let found =
-            self.pools.get(pool)?.snapshots(vps).map_err(|problem| unreadable_pool(pool, &problem))?;
+            self.pools.get(pool)?.snapshots(server).map_err(|problem| unreadable_pool(pool, &problem))?;
         self.free_bytes(pool).map(|_| found)
     }
 
     /// Fails unless a pool has this snapshot, and room for a volume that is made from it.
     pub(super) fn check_point(
         &self,
-        key: (VpsId, RecoveryPointId),
+        key: (ServerId, RecoveryPointId),
         pool: &str,
         free: u64,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let ((vps, point), name) = (key, quoted(pool));
-        if !self.points(vps, pool)?.contains(&point) {
+        let ((server, point), name) = (key, quoted(pool));
+        if !self.points(server, pool)?.contains(&point) {
             return Err(missing(format!(
                 "the pool {name} has no recovery point {point}; choose another one"
             )));
         }
         let copied = match self.pools.get(pool)?.kind() {
-            StoreKind::Qcow2 => self.full_stream_bytes(vps, pool, point, context)?,
+            StoreKind::Qcow2 => self.full_stream_bytes(server, pool, point, context)?,
             // The volume shares its data with the snapshot.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => 0,
         };

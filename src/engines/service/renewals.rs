@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineResponse, LeaseGrant};
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::leases::{Change, Expiry};
 use super::locks::LockKind;
@@ -63,7 +63,7 @@ impl Service {
     }
 
     /// Lets these servers run without a lease, until the next grant.
-    pub(super) fn release_leases(self: &Arc<Self>, released: &[VpsId]) -> Result<(), Problem> {
+    pub(super) fn release_leases(self: &Arc<Self>, released: &[ServerId]) -> Result<(), Problem> {
         let (now, expiry) = (since_boot(), Expiry::Stop);
         self.change_leases(&Change {
             sequence: None,
@@ -77,10 +77,10 @@ impl Service {
     }
 
     /// Fails if the end of a running server's lease keeps it off the network.
-    pub(super) fn require_lease(&self, vps: VpsId) -> Result<(), Problem> {
+    pub(super) fn require_lease(&self, server: ServerId) -> Result<(), Problem> {
         self.leases
-            .allow_start(vps)
-            .or_else(|ended| self.deadlines.is_kept_by_gateway(vps).then_some(()).ok_or(ended))
+            .allow_start(server)
+            .or_else(|ended| self.deadlines.is_kept_by_gateway(server).then_some(()).ok_or(ended))
     }
 
     fn change_leases(self: &Arc<Self>, change: &Change<'_>) -> Result<(), Problem> {
@@ -90,8 +90,8 @@ impl Service {
         let now = since_boot();
         self.forget_leases_of_wiped_servers(change);
         let saved = self.save_leases();
-        let is_back = |(vps, before): (VpsId, Deadline)| {
-            (before.end <= now && self.leases.allow_start(vps).is_ok()).then_some(vps)
+        let is_back = |(server, before): (ServerId, Deadline)| {
+            (before.end <= now && self.leases.allow_start(server).is_ok()).then_some(server)
         };
         self.announce_all(&Vec::from_iter(before.into_iter().filter_map(is_back)));
         followed.and(saved)
@@ -99,11 +99,11 @@ impl Service {
 
     /// Forgets the expired leases of wiped servers once the host no longer names them.
     fn forget_leases_of_wiped_servers(&self, change: &Change<'_>) {
-        let is_named = |vps: &VpsId| {
-            change.revoked.contains(vps) || change.renewed.iter().any(|(named, _)| named == vps)
+        let is_named = |server: &ServerId| {
+            change.revoked.contains(server) || change.renewed.iter().any(|(named, _)| named == server)
         };
-        let unnamed = self.leases.expired().into_iter().filter(|vps| !is_named(vps));
-        unnamed.filter(|vps| self.fences.is_wiped(*vps)).for_each(|vps| self.leases.forget_if_expired(vps));
+        let unnamed = self.leases.expired().into_iter().filter(|server| !is_named(server));
+        unnamed.filter(|server| self.fences.is_wiped(*server)).for_each(|server| self.leases.forget_if_expired(server));
     }
 
     fn save_leases(self: &Arc<Self>) -> Result<(), Problem> {
@@ -135,19 +135,19 @@ impl Service {
     }
 
     /// Announces the addresses of servers that are plugged in again, in the background.
-    fn announce_all(self: &Arc<Self>, servers: &[VpsId]) {
+    fn announce_all(self: &Arc<Self>, servers: &[ServerId]) {
         for share in servers.chunks(servers.len().div_ceil(MAX_ANNOUNCERS).max(1)).map(<[_]>::to_vec) {
             let _found_by_arp_later = spawn_background(self, move |service| {
-                share.into_iter().for_each(|vps| service.announce(vps))
+                share.into_iter().for_each(|server| service.announce(server))
             });
         }
     }
 
-    fn announce(&self, vps: VpsId) {
+    fn announce(&self, server: ServerId) {
         // A request that holds the lock either announces the server itself, or stops it.
-        let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { return };
-        let Some(guest) = guest(&self.server_dirs.of(vps)) else { return };
-        tracing::info!(%vps, "plugged in a server whose lease had run out");
-        self.announcer.begin(vps, guest.as_ref());
+        let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { return };
+        let Some(guest) = guest(&self.server_dirs.of(server)) else { return };
+        tracing::info!("vps" = %server, "plugged in a server whose lease had run out");
+        self.announcer.begin(server, guest.as_ref());
     }
 }

@@ -49,7 +49,7 @@ impl Service {
             RepositoryRequest::Replace { fence, pool, point } => {
                 let find = || self.replacing_backup(&repository, point, &pool);
                 let fetch = |store: &dyn VolumeStore, backup: Backup| {
-                    let draft = store.draft(fence.vps, None, context)?;
+                    let draft = store.draft(fence.server, None, context)?;
                     repository.restore(&backup, &draft).map(|()| draft)
                 };
                 self.replace_volume_by((fence, &pool, point), find, fetch, context)
@@ -102,12 +102,12 @@ impl Service {
     ) -> Result<(), Problem> {
         let draft = || {
             let backup = self.backup_for(repository, point, pool)?;
-            let folder = self.pools.get(pool)?.draft(fence.vps, None, context)?;
+            let folder = self.pools.get(pool)?.draft(fence.server, None, context)?;
             repository.restore(&backup, &folder).map(|()| Draft { folder, is_from_image: false })
         };
         // The engine checks the restored files as it checks those of a snapshot from another host.
         let source = VolumeSource {
-            contents: &Contents::Point { of: fence.vps, point },
+            contents: &Contents::Point { of: fence.server, point },
             password: None,
             setup,
             reader: self.user,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, Fence, Priority, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use super::images::Draft;
@@ -35,7 +35,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         if let EngineRequest::Wipe(fence) = request {
-            self.alone.allow_wipe(fence.vps)?;
+            self.alone.allow_wipe(fence.server)?;
         } else if request == EngineRequest::Capabilities {
             self.alone.note_host();
         }
@@ -61,28 +61,28 @@ impl Service {
             EngineRequest::Liveness => Ok(EngineResponse::Liveness(self.liveness())),
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(self.check_health(health_checks))),
-            EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
-            EngineRequest::Tolls(vps, given, orders) => self.end_tolls(vps, &given, &orders).map(done),
-            EngineRequest::TestCall(vps, card, order) => self.test_call(vps, &card, order).map(called),
+            EngineRequest::Wake(server, definition, dead) => self.wake(server, &definition, &dead).map(done),
+            EngineRequest::Tolls(server, given, orders) => self.end_tolls(server, &given, &orders).map(done),
+            EngineRequest::TestCall(server, card, order) => self.test_call(server, &card, order).map(called),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
             EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(capabilities),
-            EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
+            EngineRequest::Inspect(server) => self.inspect(server).map(EngineResponse::Usage),
             EngineRequest::Counters(servers) => Ok(EngineResponse::Counters(self.counters(servers))),
             EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
-            EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
-            EngineRequest::Measure { vps, pool, point } => self.measure_point(vps, &pool, point, context),
-            EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
+            EngineRequest::Points { server, pool } => self.points(server, &pool).map(EngineResponse::Points),
+            EngineRequest::Measure { server, pool, point } => self.measure_point(server, &pool, point, context),
+            EngineRequest::MeasureVolume(server) => self.bytes_for_quota(server, context),
             EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.server_dirs.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
-                let draft = || self.make_draft(fence.vps, &pool, &source, context);
+                let draft = || self.make_draft(fence.server, &pool, &source, context);
                 self.make_volume((fence, &pool), &draft, &source, context)?;
-                self.describe_new_volume(fence.vps, contents, context)
+                self.describe_new_volume(fence.server, contents, context)
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
                 self.replace_volume(fence, &pool, point, context).map(done)
@@ -94,14 +94,14 @@ impl Service {
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
             EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
-            EngineRequest::Visits(vps) => self.filters.visits(vps).map(EngineResponse::Visits),
+            EngineRequest::Visits(server) => self.filters.visits(server).map(EngineResponse::Visits),
             EngineRequest::Guard(guard) => self.guard.follow(guard).map(EngineResponse::Filtered),
             EngineRequest::ServicesInUse(guard) => Ok(EngineResponse::ServicesInUse(services_in_use(&guard))),
             EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(self.router.route(wanted)?.into())),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
-            EngineRequest::DropSnapshot { vps, pool, point } => self.drop_point(vps, &pool, point).map(done),
+            EngineRequest::DropSnapshot { server, pool, point } => self.drop_point(server, &pool, point).map(done),
             EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
             EngineRequest::ShutDown => self.shut_down(),
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),
@@ -114,17 +114,17 @@ impl Service {
 
     fn measure_point(
         &self,
-        vps: VpsId,
+        server: ServerId,
         pool: &str,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let measure = || self.full_stream_bytes(vps, pool, point, context);
+        let measure = || self.full_stream_bytes(server, pool, point, context);
         background::run(Priority::Background, measure).map(EngineResponse::Bytes)
     }
 
-    fn bytes_for_quota(&self, vps: VpsId, context: &CallContext) -> Result<EngineResponse, Problem> {
-        self.measure_volume(vps, context).map(|size| EngineResponse::Bytes(size.for_quota))
+    fn bytes_for_quota(&self, server: ServerId, context: &CallContext) -> Result<EngineResponse, Problem> {
+        self.measure_volume(server, context).map(|size| EngineResponse::Bytes(size.for_quota))
     }
 
     pub(super) fn capabilities(&self) -> HostCapabilities {
@@ -146,7 +146,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<ServerLock<'_>, Problem> {
         self.fences.admit(fence)?;
-        let lock = self.locks.take(fence.vps, kind, context)?;
+        let lock = self.locks.take(fence.server, kind, context)?;
         self.fences.admit(fence).map(|_| lock)
     }
 
@@ -158,18 +158,18 @@ impl Service {
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let vps = fence.vps;
+        let server = fence.server;
         // An unknown pool is refused before the fence records anything.
         let (store, is_second) = (self.pools.get(pool)?, source.setup.is_second_volume);
         let _lock = self.lock(fence, LockKind::Volume, context)?;
-        let present = self.find_pool(vps)?;
+        let present = self.find_pool(server)?;
         let elsewhere = present.as_ref().filter(|_| !is_second).map(|(_, (_, folder))| folder.clone());
-        if let Some(folder) = store.volume(vps)?.or(elsewhere) {
+        if let Some(folder) = store.volume(server)?.or(elsewhere) {
             if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
                 return Ok(());
             }
             return Err(invalid(format!(
-                "{vps} has a volume here already, of an earlier epoch or in another pool; \
+                "{server} has a volume here already, of an earlier epoch or in another pool; \
                  remove {} if it is not needed",
                 folder.display()
             )));
@@ -186,29 +186,29 @@ impl Service {
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let (server, store) = (fence.server, self.pools.get(pool)?);
         // If the draft failed because a finished volume exists, that volume must not be wiped
         // below.
-        let is_own = draft.is_ok() || store.volume(vps) == Ok(None);
+        let is_own = draft.is_ok() || store.volume(server) == Ok(None);
         let made = draft.and_then(|draft| {
             engine(store.kind().engine()).fill(&draft.folder, source, context)?;
             context.check()?;
             self.fences.admit(fence)?;
-            if draft.is_from_image { store.finish_from_image(vps) } else { store.finish(vps) }
+            if draft.is_from_image { store.finish_from_image(server) } else { store.finish(server) }
         });
         if made.is_err()
             && is_own
-            && let Err(problem) = store.wipe(vps)
+            && let Err(problem) = store.wipe(server)
         {
-            tracing::warn!(%vps, "cannot remove a draft: {problem}");
+            tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
         }
         made.map(drop)
     }
 
     fn start(&self, fence: Fence, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
-        self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
-        let server_dir = self.server_dirs.of(fence.vps);
+        self.shutdown.allow_start().and(self.leases.allow_start(fence.server))?;
+        let server_dir = self.server_dirs.of(fence.server);
         migration::take_back(&server_dir, fence)?;
         if is_test_boot(&server_dir) {
             end_test_boot(&server_dir)?;
@@ -221,16 +221,16 @@ impl Service {
             }
             None => self.boot(fence, definition)?,
         };
-        self.take_over_deadlines(fence.vps);
+        self.take_over_deadlines(fence.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
     /// Gives a server's new ports the deadline in memory, which may be later than that on disk.
-    pub(super) fn take_over_deadlines(&self, vps: VpsId) {
-        if self.leases.has_deadline(vps)
+    pub(super) fn take_over_deadlines(&self, server: ServerId) {
+        if self.leases.has_deadline(server)
             && let Err(problem) = self.deadlines.follow()
         {
-            tracing::warn!(%vps, "cannot update the deadlines of the ports: {problem}");
+            tracing::warn!("vps" = %server, "cannot update the deadlines of the ports: {problem}");
         }
     }
 
@@ -243,25 +243,25 @@ impl Service {
         context: &CallContext,
     ) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
-        let server_dir = self.server_dirs.of(fence.vps);
+        let server_dir = self.server_dirs.of(fence.server);
         let guest = guest(&server_dir).filter(|_| !is_test_boot(&server_dir));
-        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
+        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.server)))?;
         migration::take_back(&server_dir, fence)?;
         let limited = self.change_limits(&server_dir, definition);
         self.repair(&server_dir, guest.as_ref(), definition).and(limited)?;
-        self.take_over_deadlines(fence.vps);
+        self.take_over_deadlines(fence.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
-        let (server_dir, store) = (self.server_dirs.of(fence.vps), self.store_for(definition)?);
+        let (server_dir, store) = (self.server_dirs.of(fence.server), self.store_for(definition)?);
         // Record how the last run has ended, before the start removes its log.
         self.runs.record(&server_dir);
         // Check the bridges first: a host retries while one is missing, and a store call is costly.
         bridges::check_all(definition)?;
         let pool = quoted(&definition.pool);
-        let no_volume = || missing(format!("{} has no volume in the pool {pool}", server_dir.vps));
-        let volume = store.volume(server_dir.vps)?.ok_or_else(no_volume)?;
+        let no_volume = || missing(format!("{} has no volume in the pool {pool}", server_dir.server));
+        let volume = store.volume(server_dir.server)?.ok_or_else(no_volume)?;
         // Record the volume again if root deleted the fence file: a wipe removes only a recorded
         // one.
         self.fences.record_use(fence, &definition.pool)?;
@@ -275,7 +275,7 @@ impl Service {
         definition: &RunConfig,
         start: impl FnOnce() -> Result<Box<dyn Guest>, Problem>,
     ) -> Result<Box<dyn Guest>, Problem> {
-        let server_dir = self.server_dirs.of(fence.vps);
+        let server_dir = self.server_dirs.of(fence.server);
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         self.nat.apply(definition)?;
@@ -296,17 +296,17 @@ impl Service {
         limits::warn_of(&server_dir, limits::apply(&server_dir));
         self.server_dirs.update_dhcp(&server_dir);
         if let Err(problem) = health::record_bridges(&server_dir, Some(definition)) {
-            tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
+            tracing::warn!("vps" = %fence.server, "cannot watch a server's port: {problem}");
         }
         Ok(guest)
     }
 
     /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
-        let server_dir = self.server_dirs.of(fence.vps);
+        let server_dir = self.server_dirs.of(fence.server);
         self.fences.admit(fence)?;
         // An earlier stop with more grace has signalled the server, and holds the lock.
-        let stopping = guest(&server_dir).filter(|_| self.runs.is_stopping(fence.vps));
+        let stopping = guest(&server_dir).filter(|_| self.runs.is_stopping(fence.server));
         let hastened = stopping
             .map(|guest| guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended())))
             .transpose()?;
@@ -320,23 +320,23 @@ impl Service {
 
     /// Stops a server whose power lock the caller holds; `None` if it was not running.
     pub(super) fn stop_locked(&self, server_dir: &ServerDir, grace: Duration) -> Result<Option<Stop>, Problem> {
-        self.runs.expect_end(server_dir.vps);
+        self.runs.expect_end(server_dir.server);
         runs::remove_record(server_dir);
         let stop = guest(server_dir).map(|guest| self.stop_despite_full_ceph(server_dir, grace, || guest.stop(grace)));
         let stop = stop.transpose()?;
         self.runs.forget(server_dir);
         clean_up(server_dir);
         self.server_dirs.update_dhcp(server_dir);
-        self.flush_image(server_dir.vps);
+        self.flush_image(server_dir.server);
         Ok(stop)
     }
 
     fn set_mac(&self, fence: Fence, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
-        let server_dir = self.server_dirs.of(fence.vps);
-        let guest = guest(&server_dir).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
+        let server_dir = self.server_dirs.of(fence.server);
+        let guest = guest(&server_dir).ok_or_else(|| missing(format!("{} does not run here", fence.server)))?;
         self.filters.set_mac(&server_dir, guest.as_ref(), mac)?;
-        self.announcer.enqueue(fence.vps);
+        self.announcer.enqueue(fence.server);
         Ok(health::running_state(&server_dir, guest.as_ref()))
     }
 
@@ -348,10 +348,10 @@ impl Service {
         round: Timestamp,
     ) -> Result<EngineResponse, Problem> {
         self.fences.admit(fence)?;
-        let found = self.find_volume(fence.vps)?;
-        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        let has_hook = hooks::container_with_hook(&self.server_dirs.of(fence.vps)).is_some();
-        Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(fence.vps, point, round)?))
+        let found = self.find_volume(fence.server)?;
+        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.server)))?;
+        let has_hook = hooks::container_with_hook(&self.server_dirs.of(fence.server)).is_some();
+        Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(fence.server, point, round)?))
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this
@@ -364,9 +364,9 @@ impl Service {
         if let Some((pool, _)) = self.fences.admit(fence)?.volume {
             self.free_bytes(&pool).map_err(unproven)?;
         }
-        let found = self.find_volume(fence.vps).map_err(unproven)?;
-        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        let server_dir = self.server_dirs.of(fence.vps);
+        let found = self.find_volume(fence.server).map_err(unproven)?;
+        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.server)))?;
+        let server_dir = self.server_dirs.of(fence.server);
         self.finish_interrupted_work(&server_dir);
         let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
         self.with_snapshot_hook(&server_dir, context, take).map_err(unproven)
@@ -379,7 +379,7 @@ impl Service {
         definition: &RunConfig,
     ) -> Running {
         if definition.card.is_some() {
-            self.announcer.begin(server_dir.vps, guest);
+            self.announcer.begin(server_dir.server, guest);
         }
         health::running_state(server_dir, guest)
     }

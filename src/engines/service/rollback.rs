@@ -24,17 +24,17 @@ impl Service {
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let vps = fence.vps;
+        let server = fence.server;
         let check = || {
-            self.check_point((vps, point), pool, self.free_bytes(pool)?, context)?;
+            self.check_point((server, point), pool, self.free_bytes(pool)?, context)?;
             let store = self.pools.get(pool)?;
-            store.read_snapshot(vps, point, &|folder| {
+            store.read_snapshot(server, point, &|folder| {
                 let unusable =
                     |problem| invalid(format!("the snapshot {point} holds no usable server: {problem}"));
                 engine(store.kind().engine()).check_snapshot(folder).map_err(unusable)
             })
         };
-        let copy = |store: &dyn VolumeStore, ()| store.draft(vps, Some((vps, point)), context);
+        let copy = |store: &dyn VolumeStore, ()| store.draft(server, Some((server, point)), context);
         self.replace_volume_by((fence, pool, point), check, copy, context)
     }
 
@@ -47,19 +47,19 @@ impl Service {
         draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let (server, store) = (fence.server, self.pools.get(pool)?);
         let _volume = self.lock(fence, LockKind::Volume, context)?;
         let _power = self.lock(fence, LockKind::Power, context)?;
         // A pool that cannot be read would seem to have no volume.
         self.free_bytes(pool)?;
-        if let Some((_, folder)) = self.find_volume(vps)? {
-            let is_in_pool = store.volume(vps)?.is_some();
+        if let Some((_, folder)) = self.find_volume(server)? {
+            let is_in_pool = store.volume(server)?.is_some();
             match self.fences.admit(fence)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
                 Some((_, epoch)) if epoch == fence.epoch => return Ok(()),
                 Some(_) => {}
                 None => {
                     return Err(invalid(format!(
-                        "{vps} has a volume that this host has not made or started in the pool {}; \
+                        "{server} has a volume that this host has not made or started in the pool {}; \
                          remove {} if it is not needed",
                         quoted(pool),
                         folder.display()
@@ -67,20 +67,20 @@ impl Service {
                 }
             }
         }
-        if guest(&self.server_dirs.of(vps)).is_some() {
-            return Err(invalid(format!("{vps} runs, so its volume cannot be replaced; stop it first")));
+        if guest(&self.server_dirs.of(server)).is_some() {
+            return Err(invalid(format!("{server} runs, so its volume cannot be replaced; stop it first")));
         }
         let checked = check()?;
         context.check()?;
         self.fences.admit(fence)?;
-        store.wipe(vps)?;
+        store.wipe(server)?;
         self.fences.record_volume(fence, Some(pool))?;
-        self.meters.forget(vps);
+        self.meters.forget(server);
         let made = draft(store.as_ref(), checked)
             .and_then(|folder| self.finish_replacement(fence, store.as_ref(), (point, &folder), context));
         made.inspect_err(|_| {
-            if let Err(problem) = store.wipe(vps) {
-                tracing::warn!(%vps, "cannot remove a draft: {problem}");
+            if let Err(problem) = store.wipe(server) {
+                tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
             }
             // The old data comes back next, and a failed download may have filled the pool.
             store.await_freed_space(context);
@@ -95,7 +95,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = VolumeSource {
-            contents: &Contents::Point { of: fence.vps, point },
+            contents: &Contents::Point { of: fence.server, point },
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,
@@ -103,6 +103,6 @@ impl Service {
         };
         engine(store.kind().engine()).fill(draft, &source, context)?;
         self.fences.admit(fence)?;
-        store.finish(fence.vps).map(drop)
+        store.finish(fence.server).map(drop)
     }
 }

@@ -126,8 +126,8 @@ impl Service {
         if links.iter().all(|port| tunnels::missed_mtu(port, &links).is_none()) {
             return Ok(());
         }
-        self.runs.live().into_iter().try_for_each(|(vps, run)| {
-            tunnels::follow_mtu(PortFiles(&self.server_dirs.of(vps).folder), &run.pidfd, &links)
+        self.runs.live().into_iter().try_for_each(|(server, run)| {
+            tunnels::follow_mtu(PortFiles(&self.server_dirs.of(server).folder), &run.pidfd, &links)
         })
     }
 
@@ -159,9 +159,9 @@ impl Service {
 
     /// Until when a running server of a claim may be on the network; `None` if none may.
     fn end_of(&self, claim: &Claim) -> Option<Duration> {
-        let running = claim.servers.iter().filter(|vps| self.runs.is_live(**vps));
+        let running = claim.servers.iter().filter(|server| self.runs.is_live(**server));
         running
-            .map(|vps| self.leases.end(*vps).unwrap_or(Duration::MAX))
+            .map(|server| self.leases.end(*server).unwrap_or(Duration::MAX))
             .max()
             .filter(|end| since_boot() < *end)
     }

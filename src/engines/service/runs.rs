@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use engine_protocol::{ExitCause, MemoryKills, PauseReason, ServerLiveness};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::buffer::spare_capacity;
 use rustix::event::{Timespec, epoll};
 
@@ -41,7 +41,7 @@ const LAST_EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Runs {
     boot: String,
     /// It has at most one entry for each server's folder.
-    table: Mutex<BTreeMap<VpsId, Entry>>,
+    table: Mutex<BTreeMap<ServerId, Entry>>,
     /// An epoll instance with the descriptor of each run's process.
     ends: OwnedFd,
     oom_kills: Mutex<OomKills>,
@@ -88,7 +88,7 @@ impl Runs {
         let boot = super::leases::boot_id()?;
         let saved = |server_dir: ServerDir| {
             let (its_boot, history): (String, History) = records::read(&server_dir.folder.join(FILE)).ok()??;
-            (its_boot == boot).then(|| (server_dir.vps, Entry { history, ..Entry::default() }))
+            (its_boot == boot).then(|| (server_dir.server, Entry { history, ..Entry::default() }))
         };
         let table = Mutex::new(server_dirs.all().into_iter().filter_map(saved).collect());
         let ends = epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("prepare to watch the servers")?;
@@ -98,42 +98,42 @@ impl Runs {
     pub(super) fn liveness(&self) -> Vec<ServerLiveness> {
         let table = held(&self.table);
         let now = since_boot();
-        let liveness = |(vps, entry): (&VpsId, &Entry)| {
+        let liveness = |(server, entry): (&ServerId, &Entry)| {
             let pause = entry.live.as_ref().and_then(|live| live.pause);
             let pbx =
                 entry.pbx.clone().filter(|(id, _)| entry.live.as_ref().is_some_and(|live| live.id == *id));
             let pbx = pbx.map(|(_, name)| name);
-            Some(ServerLiveness { pause, pbx, ..entry.history.liveness(*vps, entry.live.is_some(), now)? })
+            Some(ServerLiveness { pause, pbx, ..entry.history.liveness(*server, entry.live.is_some(), now)? })
         };
         table.iter().filter_map(liveness).collect()
     }
 
     /// The servers that have their process, except those in a test boot.
-    pub(super) fn live(&self) -> BTreeMap<VpsId, LiveRun> {
-        held(&self.table).iter().filter_map(|(vps, entry)| Some((*vps, entry.live.clone()?))).collect()
+    pub(super) fn live(&self) -> BTreeMap<ServerId, LiveRun> {
+        held(&self.table).iter().filter_map(|(server, entry)| Some((*server, entry.live.clone()?))).collect()
     }
 
-    pub(super) fn is_live(&self, vps: VpsId) -> bool {
-        held(&self.table).get(&vps).is_some_and(|entry| entry.live.is_some())
+    pub(super) fn is_live(&self, server: ServerId) -> bool {
+        held(&self.table).get(&server).is_some_and(|entry| entry.live.is_some())
     }
 
     /// The servers for which [`Self::record`] has something to do.
-    pub(super) fn due(&self) -> Vec<VpsId> {
-        held(&self.table).iter().filter(|(_, entry)| entry.is_due).map(|(vps, _)| *vps).collect()
+    pub(super) fn due(&self) -> Vec<ServerId> {
+        held(&self.table).iter().filter(|(_, entry)| entry.is_due).map(|(server, _)| *server).collect()
     }
 
     /// Sets the pause of the run whose process has this PID.
-    pub(super) fn set_pause(&self, vps: VpsId, id: u32, pause: Option<PauseReason>) {
+    pub(super) fn set_pause(&self, server: ServerId, id: u32, pause: Option<PauseReason>) {
         let mut table = held(&self.table);
         if let Some(live) =
-            table.get_mut(&vps).and_then(|entry| entry.live.as_mut()).filter(|live| live.id == id)
+            table.get_mut(&server).and_then(|entry| entry.live.as_mut()).filter(|live| live.id == id)
         {
             live.pause = pause;
         }
     }
 
-    pub(super) fn set_pbx(&self, vps: VpsId, id: u32, name: Option<String>) {
-        held(&self.table).entry(vps).and_modify(|entry| entry.pbx = name.map(|name| (id, name)));
+    pub(super) fn set_pbx(&self, server: ServerId, id: u32, name: Option<String>) {
+        held(&self.table).entry(server).and_modify(|entry| entry.pbx = name.map(|name| (id, name)));
     }
 
     /// The last program that was killed for lack of memory in a run of this length.
@@ -158,18 +158,18 @@ impl Runs {
 
     /// Announces that the service ends the present run, which then leaves no ending. It needs no
     /// lock of the server.
-    pub(super) fn expect_end(&self, vps: VpsId) {
-        held(&self.table).entry(vps).and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
+    pub(super) fn expect_end(&self, server: ServerId) {
+        held(&self.table).entry(server).and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
     }
 
     /// Whether the service is ending a server's run.
-    pub(super) fn is_stopping(&self, vps: VpsId) -> bool {
-        held(&self.table).get(&vps).is_some_and(|entry| entry.is_stopping)
+    pub(super) fn is_stopping(&self, server: ServerId) -> bool {
+        held(&self.table).get(&server).is_some_and(|entry| entry.is_stopping)
     }
 
     /// Forgets a server that was stopped or wiped.
     pub(super) fn forget(&self, server_dir: &ServerDir) {
-        held(&self.table).remove(&server_dir.vps);
+        held(&self.table).remove(&server_dir.server);
         remove_record(server_dir);
     }
 
@@ -181,10 +181,10 @@ impl Runs {
         let is_changing = matches!(main, Some(None));
         let (known, is_watched) = {
             let mut table = held(&self.table);
-            if guest.is_none() && !table.contains_key(&server_dir.vps) {
+            if guest.is_none() && !table.contains_key(&server_dir.server) {
                 return;
             }
-            let entry = table.entry(server_dir.vps).or_default();
+            let entry = table.entry(server_dir.server).or_default();
             entry.is_due = is_changing;
             (entry.history.run, entry.live.is_some())
         };
@@ -201,10 +201,10 @@ impl Runs {
     /// Records what a start has led to. A container may have ended before it was seen to run.
     pub(super) fn record_start(self: &Arc<Self>, server_dir: &ServerDir, began: Duration) {
         self.record(server_dir);
-        let has_run = held(&self.table).get(&server_dir.vps).is_some_and(|entry| entry.history.run.is_some());
+        let has_run = held(&self.table).get(&server_dir.server).is_some_and(|entry| entry.history.run.is_some());
         if let Some(id) = (!has_run).then(|| lxc::log::first_process(&server_dir.folder)).flatten() {
             let run = Run { engine: EngineKind::Lxc, process: (id, began), began, is_reboot: false };
-            self.edit(server_dir.vps, |entry| entry.history.run = Some(run));
+            self.edit(server_dir.server, |entry| entry.history.run = Some(run));
             self.record(server_dir);
         }
     }
@@ -232,7 +232,7 @@ impl Runs {
             freezer_files: freezer_files.into(),
             pause: None,
         };
-        self.edit(server_dir.vps, |entry| {
+        self.edit(server_dir.server, |entry| {
             match last_output {
                 Some(last_output) => entry.history.reboot(run, last_output),
                 None => entry.history.run = known.filter(|known| known.process == run.process).or(Some(run)),
@@ -244,17 +244,17 @@ impl Runs {
             .failed_to("watch a process");
         if watched.is_ok() && engine == EngineKind::Qemu {
             let follower = machines::follow(Arc::clone(self), server_dir.clone(), (guest, run));
-            watched = follower.map(|follower| self.edit(server_dir.vps, |entry| entry.follower = Some(follower)));
+            watched = follower.map(|follower| self.edit(server_dir.server, |entry| entry.follower = Some(follower)));
         }
         if let Err(problem) = watched {
-            tracing::warn!(vps = %server_dir.vps, "cannot follow a server's run: {problem}");
-            self.edit(server_dir.vps, |entry| (entry.live, entry.is_due) = (None, true));
+            tracing::warn!("vps" = %server_dir.server, "cannot follow a server's run: {problem}");
+            self.edit(server_dir.server, |entry| (entry.live, entry.is_due) = (None, true));
         }
     }
 
     fn record_end(&self, server_dir: &ServerDir, run: Run) {
         let (id, (ended, follower)) =
-            (run.process.0, self.edit(server_dir.vps, |entry| (entry.ended.take(), entry.follower.take())));
+            (run.process.0, self.edit(server_dir.server, |entry| (entry.ended.take(), entry.follower.take())));
         let (mut cause, last_output) = match run.engine {
             EngineKind::Lxc => {
                 (lxc::log::cause_of_end(&server_dir.folder, id), console::last_lines(&server_dir.folder))
@@ -268,7 +268,7 @@ impl Runs {
         if held(&self.oom_kills).explains((id, &server_dir.name), cause, ended) {
             cause = ExitCause::OutOfMemory;
         }
-        let is_asked_for = self.edit(server_dir.vps, |entry| {
+        let is_asked_for = self.edit(server_dir.server, |entry| {
             if !entry.is_stopping {
                 entry.history.end(ended, cause, last_output);
             }
@@ -276,28 +276,28 @@ impl Runs {
             std::mem::take(&mut entry.is_stopping)
         });
         if !is_asked_for {
-            tracing::warn!(vps = %server_dir.vps, "a server has ended by itself: {cause}");
+            tracing::warn!("vps" = %server_dir.server, "a server has ended by itself: {cause}");
         }
     }
 
-    fn edit<T>(&self, vps: VpsId, change: impl FnOnce(&mut Entry) -> T) -> T {
-        change(held(&self.table).entry(vps).or_default())
+    fn edit<T>(&self, server: ServerId, change: impl FnOnce(&mut Entry) -> T) -> T {
+        change(held(&self.table).entry(server).or_default())
     }
 
     /// Changes a server's entry, unless that is no longer about the process of `run`.
-    fn edit_run(&self, vps: VpsId, run: Run, change: impl FnOnce(&mut Entry)) {
+    fn edit_run(&self, server: ServerId, run: Run, change: impl FnOnce(&mut Entry)) {
         let mut table = held(&self.table);
         let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|own| own.process == run.process);
-        if let Some(entry) = table.get_mut(&vps).filter(is_same) {
+        if let Some(entry) = table.get_mut(&server).filter(is_same) {
             change(entry);
         }
     }
 
     fn save(&self, server_dir: &ServerDir) {
-        let history = self.edit(server_dir.vps, |entry| entry.history.clone());
+        let history = self.edit(server_dir.server, |entry| entry.history.clone());
         if let Err(problem) = records::replace_without_sync(&server_dir.folder.join(FILE), &(&self.boot, history))
         {
-            tracing::warn!(vps = %server_dir.vps, "a server's endings will not outlive this service: {problem}");
+            tracing::warn!("vps" = %server_dir.server, "a server's endings will not outlive this service: {problem}");
         }
     }
 }

@@ -47,9 +47,9 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
     service.name_image_of_session(&mut request);
     let done = |()| 0;
     match request {
-        SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, session),
-        SessionRequest::Changes(vps) => service.watch_for_changes(vps, session),
-        SessionRequest::Output { vps, follows } => service.send_output(vps, follows, session).map(done),
+        SessionRequest::Exec(server, exec) => service.exec(server, &exec, session),
+        SessionRequest::Changes(server) => service.watch_for_changes(server, session),
+        SessionRequest::Output { server, follows } => service.send_output(server, follows, session).map(done),
         SessionRequest::Download(file, from) => service.download(&file, from, session).map(done),
         SessionRequest::Upload(file) => service.upload(&file, session).map(|_| 0),
         SessionRequest::ListedUpload(file) => {
@@ -60,9 +60,9 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
         SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, session).map(done),
         SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, session).map(done),
         SessionRequest::SipReports => service.relay_sip_reports(session).map(done),
-        SessionRequest::Screen(vps) => super::screen::serve(&service.machine(vps)?, session).map(done),
-        SessionRequest::SetPassword(vps, word) => {
-            super::agent::set_password(&service.machine(vps)?, &word).map(done)
+        SessionRequest::Screen(server) => super::screen::serve(&service.machine(server)?, session).map(done),
+        SessionRequest::SetPassword(server, word) => {
+            super::agent::set_password(&service.machine(server)?, &word).map(done)
         }
         SessionRequest::Migration(request) => service.serve_migration(request, session).map(done),
         SessionRequest::Certificate(request) => service.serve_certificate(request, session).map(done),

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use engine_protocol::session::SessionRequest;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::problem::failed;
 use crate::records::held;
@@ -21,7 +21,7 @@ const MAX_IMAGE_COPIES: usize = 32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Purpose {
-    Server(VpsId),
+    Server(ServerId),
     ImageCopy,
     SipReports,
 }
@@ -38,9 +38,9 @@ pub(super) struct Slot<'a> {
 
 impl OpenSessions {
     pub(super) fn admit(&self, request: &SessionRequest) -> Result<Slot<'_>, Problem> {
-        let (purpose, limit, what) = match request.vps() {
-            Some(vps) => (
-                Purpose::Server(vps),
+        let (purpose, limit, what) = match request.server() {
+            Some(server) => (
+                Purpose::Server(server),
                 MAX_SESSIONS_PER_SERVER,
                 "commands, shells, logs and copies in this server",
             ),
@@ -56,7 +56,7 @@ impl OpenSessions {
             return Err(too_many(limit, what));
         }
         let in_servers = counts.iter().filter(|(purpose, _)| matches!(purpose, Purpose::Server(_)));
-        if request.vps().is_some()
+        if request.server().is_some()
             && in_servers.map(|(_, count)| count).sum::<usize>() >= MAX_SESSIONS_IN_ALL_SERVERS
         {
             return Err(too_many(
@@ -91,7 +91,7 @@ mod tests {
     fn sessions_are_bounded_for_each_server_and_for_the_host() {
         let sessions = OpenSessions::default();
         let admit =
-            |number| sessions.admit(&SessionRequest::Output { vps: VpsId::new([number; 16]), follows: true });
+            |number| sessions.admit(&SessionRequest::Output { server: ServerId::new([number; 16]), follows: true });
         let mut slots: Vec<_> = (0..100).filter_map(|_| admit(0).ok()).collect();
         assert_eq!(slots.len(), MAX_SESSIONS_PER_SERVER);
         slots.extend((1..100).filter_map(|number| admit(number).ok()));

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use engine_protocol::{Attachment, EngineResponse, Fence, Manifest, RunConfig, SharedRequest, image_pool};
-use log_format::event::{Problem, VpsOption};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::event::{Problem, ServerOption};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::locks::LockKind;
 use super::{Service, guest};
@@ -63,28 +63,28 @@ impl Service {
             }
             SharedRequest::Detach(fence, pool) => {
                 let pool = self.pools.shared(&pool)?;
-                self.vacate(fence, context, |_| pool.detach(fence.vps)).map(|()| EngineResponse::Done)
+                self.vacate(fence, context, |_| pool.detach(fence.server)).map(|()| EngineResponse::Done)
             }
         }
     }
 
     /// The caller holds the lock `Power`.
     fn attach(&self, wanted: &Attachment) -> Result<(), Problem> {
-        let (vps, pool) = (wanted.fence.vps, self.pools.shared(&wanted.pool)?);
+        let (server, pool) = (wanted.fence.server, self.pools.shared(&wanted.pool)?);
         if !wanted.is_new {
-            self.fences.record_use(wanted.fence, &image_pool(&wanted.pool, vps))?;
+            self.fences.record_use(wanted.fence, &image_pool(&wanted.pool, server))?;
         }
         // A server that is new in the pool may run from another one.
-        let end = guest(&self.server_dirs.of(vps)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
+        let end = guest(&self.server_dirs.of(server)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
         pool.attach(wanted, end.as_ref().map(|end| end as EndGuest<'_>))?;
-        self.keep_uefi_variables(&pool, vps)
+        self.keep_uefi_variables(&pool, server)
     }
 
     /// Claims and connects the image of a server that is to start, if it has one.
     pub(super) fn attach_for_start(&self, fence: Fence, definition: &RunConfig) -> Result<(), Problem> {
         let Some((pool, _)) = parts_of(&definition.pool) else { return Ok(()) };
         let (engine, disk_bytes) =
-            (definition.engine, VpsOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes));
+            (definition.engine, ServerOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes));
         self.attach(&Attachment {
             fence,
             pool: pool.to_owned(),
@@ -102,11 +102,11 @@ impl Service {
         grace: Duration,
         stop: impl FnOnce() -> T,
     ) -> T {
-        let vps = server_dir.vps;
+        let server = server_dir.server;
         std::thread::scope(|scope| {
-            for (_, pool) in self.pools.all_shared().into_iter().filter(|(_, pool)| pool.is_mounted(vps)) {
+            for (_, pool) in self.pools.all_shared().into_iter().filter(|(_, pool)| pool.is_mounted(server)) {
                 scope.spawn(move || {
-                    wait_for(grace + ENDS_WITHIN, || guest(server_dir).is_none()) || pool.drop_if_full(vps)
+                    wait_for(grace + ENDS_WITHIN, || guest(server_dir).is_none()) || pool.drop_if_full(server)
                 });
             }
             stop()
@@ -114,27 +114,27 @@ impl Service {
     }
 
     /// Writes a server's cached data to Ceph, since another host may start it without a wait.
-    pub(super) fn flush_image(&self, vps: VpsId) {
-        for (_, pool) in self.pools.all_shared().iter().filter(|(_, pool)| pool.is_mounted(vps)) {
+    pub(super) fn flush_image(&self, server: ServerId) {
+        for (_, pool) in self.pools.all_shared().iter().filter(|(_, pool)| pool.is_mounted(server)) {
             pool.notice_if_full();
             if let Err(problem) = pool
-                .store(vps)
-                .and_then(|_| self.keep_uefi_variables(pool, vps))
-                .and_then(|()| pool.flush(vps))
+                .store(server)
+                .and_then(|_| self.keep_uefi_variables(pool, server))
+                .and_then(|()| pool.flush(server))
             {
-                tracing::warn!(%vps, "a server's last writes may not be in Ceph: {problem}");
+                tracing::warn!("vps" = %server, "a server's last writes may not be in Ceph: {problem}");
             }
         }
     }
 
     /// A machine that has arrived live writes its variables outside its volume until it ends.
-    fn keep_uefi_variables(&self, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
-        let (folder, has_ended) = (pool.arrival_folder(vps), || guest(&self.server_dirs.of(vps)).is_none());
+    fn keep_uefi_variables(&self, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
+        let (folder, has_ended) = (pool.arrival_folder(server), || guest(&self.server_dirs.of(server)).is_none());
         if !folder.exists() {
             return Ok(());
         }
         let (has_ended, variables) = (has_ended(), files::read_or_empty(&folder.join(UEFI_VARIABLES))?);
-        if let Some(file) = pool.store(vps)?.volume(vps)?.map(|volume| volume.join(UEFI_VARIABLES))
+        if let Some(file) = pool.store(server)?.volume(server)?.map(|volume| volume.join(UEFI_VARIABLES))
             && !variables.is_empty()
             && files::read_or_empty(&file)? != variables
         {
@@ -143,24 +143,24 @@ impl Service {
         if has_ended { files::remove(&folder) } else { Ok(()) }
     }
 
-    pub(super) fn drop_point(&self, vps: VpsId, pool: &str, point: RecoveryPointId) -> Result<(), Problem> {
+    pub(super) fn drop_point(&self, server: ServerId, pool: &str, point: RecoveryPointId) -> Result<(), Problem> {
         let Ok(shared) = self.pools.shared(pool) else {
-            return self.pools.get(pool)?.drop_snapshot(vps, point);
+            return self.pools.get(pool)?.drop_snapshot(server, point);
         };
-        shared.remove_if_empty(vps, false)?;
-        if shared.has(vps) {
-            shared.store(vps)?.drop_snapshot(vps, point)?;
+        shared.remove_if_empty(server, false)?;
+        if shared.has(server) {
+            shared.store(server)?.drop_snapshot(server, point)?;
         }
-        shared.remove_if_empty(vps, false)
+        shared.remove_if_empty(server, false)
     }
 
     /// It has a thread of its own, since it may wait for Ceph without end.
     pub(super) fn watch_images(self: &Arc<Self>) {
         loop {
             for (name, pool) in self.pools.all_shared() {
-                for vps in pool.servers().into_iter().filter(|vps| pool.is_mounted(*vps)) {
-                    if let Err(problem) = self.maintain_image(&image_pool(&name, vps), &pool, vps) {
-                        tracing::debug!(%vps, "cannot look after an image: {problem}");
+                for server in pool.servers().into_iter().filter(|server| pool.is_mounted(*server)) {
+                    if let Err(problem) = self.maintain_image(&image_pool(&name, server), &pool, server) {
+                        tracing::debug!("vps" = %server, "cannot look after an image: {problem}");
                     }
                 }
             }
@@ -168,19 +168,19 @@ impl Service {
         }
     }
 
-    fn maintain_image(&self, name: &str, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
-        let Some(lock) = self.locks.try_take(vps, LockKind::Power) else { return Ok(()) };
-        pool.drop_if_dead(vps, &|| {
-            tracing::warn!(%vps, "a server's image takes no more writes: it was fenced, or its client has failed");
-            let own = guest(&self.server_dirs.of(vps)).filter(|_| self.fences.pool_of(vps).as_deref() == Some(name));
+    fn maintain_image(&self, name: &str, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
+        let Some(lock) = self.locks.try_take(server, LockKind::Power) else { return Ok(()) };
+        pool.drop_if_dead(server, &|| {
+            tracing::warn!("vps" = %server, "a server's image takes no more writes: it was fenced, or its client has failed");
+            let own = guest(&self.server_dirs.of(server)).filter(|_| self.fences.pool_of(server).as_deref() == Some(name));
             own.map_or(Ok(()), |guest| guest.kill())
         })?;
-        if !pool.is_mounted(vps) {
+        if !pool.is_mounted(server) {
             return Ok(());
         }
-        self.keep_uefi_variables(pool, vps)?;
+        self.keep_uefi_variables(pool, server)?;
         drop(lock);
-        let home = pool.store(vps)?.home();
+        let home = pool.store(server)?.home();
         let due = Vec::from_iter(held(&self.manifests.0).extract_if(.., |(own, _), _| own == name));
         due.iter().try_for_each(|(_, manifest)| manifests::write_synced(&home, manifest))
     }

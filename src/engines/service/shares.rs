@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::LimitUsage;
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::Service;
 use crate::context::CallContext;
@@ -80,26 +80,26 @@ impl Service {
 
     /// Returns whether a quota has changed. Only servers that were started here have a quota.
     fn set_quotas(&self, pool: &str, store: &dyn VolumeStore, promised: &mut u64) -> Result<bool, Problem> {
-        let server_dirs = parts_of(pool).map_or_else(|| self.server_dirs.all(), |(_, vps)| vec![self.server_dirs.of(vps)]);
+        let server_dirs = parts_of(pool).map_or_else(|| self.server_dirs.all(), |(_, server)| vec![self.server_dirs.of(server)]);
         let servers =
-            Vec::from_iter(server_dirs.iter().filter(|server_dir| server_dir.folder.exists()).map(|server_dir| server_dir.vps));
+            Vec::from_iter(server_dirs.iter().filter(|server_dir| server_dir.folder.exists()).map(|server_dir| server_dir.server));
         let quotas = if servers.is_empty() { Vec::new() } else { store.quotas(&servers)? };
         if quotas.is_empty() {
             *promised = 0;
             return Ok(false);
         }
-        let claim = |quota: Quota| Claim { quota, disk_bytes: self.disk_limit(quota.vps) };
+        let claim = |quota: Quota| Claim { quota, disk_bytes: self.disk_limit(quota.server) };
         let claims = Vec::from_iter(quotas.into_iter().map(claim));
         for Claim { quota, disk_bytes } in &claims {
             let limit = disk_bytes.iter().chain(&quota.limit_bytes).min();
             self.readings
-                .note_disk(quota.vps, limit.map(|limit| LimitUsage { used: quota.used_bytes, limit: *limit }));
+                .note_disk(quota.server, limit.map(|limit| LimitUsage { used: quota.used_bytes, limit: *limit }));
         }
         let capacity = store.capacity()?;
         *promised = shares::promised_bytes(capacity, &claims);
         let changes = shares::changes(capacity, &claims);
         // One volume's failure must not leave the others without their quotas.
-        let results: Vec<_> = changes.iter().map(|(vps, bytes)| store.set_quota(*vps, *bytes)).collect();
+        let results: Vec<_> = changes.iter().map(|(server, bytes)| store.set_quota(*server, *bytes)).collect();
         results.into_iter().collect::<Result<(), _>>().map(|()| !changes.is_empty())
     }
 
@@ -110,23 +110,23 @@ impl Service {
             return held(&self.shares.of(pool)).promised_bytes;
         }
         // A machine needs no quota, since its disk has a size.
-        let claim = |vps| {
-            let size = store.size(vps, &CallContext::default()).ok()?;
+        let claim = |server| {
+            let size = store.size(server, &CallContext::default()).ok()?;
             let used_bytes = size.referenced_bytes?;
-            let quota = Quota { vps, used_bytes, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
+            let quota = Quota { server, used_bytes, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
             Some(Claim { quota, disk_bytes: Some(size.provisioned_bytes) })
         };
-        let claims = Vec::from_iter(self.server_dirs.all().into_iter().filter_map(|server_dir| claim(server_dir.vps)));
+        let claims = Vec::from_iter(self.server_dirs.all().into_iter().filter_map(|server_dir| claim(server_dir.server)));
         store.capacity().map_or(0, |capacity| shares::promised_bytes(capacity, &claims))
     }
 
     /// The limit that a server's definition gives its disk.
-    pub(super) fn disk_limit(&self, vps: VpsId) -> Option<u64> {
-        Limits::read(&self.server_dirs.of(vps))?.disk_bytes
+    pub(super) fn disk_limit(&self, server: ServerId) -> Option<u64> {
+        Limits::read(&self.server_dirs.of(server))?.disk_bytes
     }
 
     /// The bytes that a server's quota lets it write yet; `None` if no quota is known.
-    pub(super) fn headroom(&self, vps: VpsId, pool: &str) -> Option<u64> {
-        self.pools.get(pool).and_then(|store| store.quotas(&[vps])).ok()?.pop()?.headroom()
+    pub(super) fn headroom(&self, server: ServerId, pool: &str) -> Option<u64> {
+        self.pools.get(pool).and_then(|store| store.quotas(&[server])).ok()?.pop()?.headroom()
     }
 }

@@ -79,10 +79,10 @@ impl Service {
     }
 
     fn stop_for_shutdown(&self, server_dir: &ServerDir) {
-        let grace = self.leases.grace(server_dir.vps).unwrap_or(DEFAULT_GRACE_PERIOD);
-        let lock = self.locks.take(server_dir.vps, LockKind::Power, &CallContext::default());
+        let grace = self.leases.grace(server_dir.server).unwrap_or(DEFAULT_GRACE_PERIOD);
+        let lock = self.locks.take(server_dir.server, LockKind::Power, &CallContext::default());
         if let Err(problem) = lock.and_then(|_lock| self.stop_locked(server_dir, grace)) {
-            tracing::warn!(vps = %server_dir.vps, "cannot stop a server for the shutdown: {problem}");
+            tracing::warn!("vps" = %server_dir.server, "cannot stop a server for the shutdown: {problem}");
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::session::{Frame, SipReport};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 
@@ -50,11 +50,11 @@ struct Listener {
 
 /// The listeners of one session.
 struct Relay {
-    listeners: BTreeMap<VpsId, Listener>,
+    listeners: BTreeMap<ServerId, Listener>,
     to_host: SyncSender<Frame>,
     buffer: Vec<u8>,
     /// The runs that send no reports, with the time at which each is asked again.
-    mute: BTreeMap<VpsId, (u32, Instant)>,
+    mute: BTreeMap<ServerId, (u32, Instant)>,
 }
 
 impl Service {
@@ -97,22 +97,22 @@ impl Relay {
     /// Listens in the containers that have no listener yet, and sends the reminders that are due.
     fn scan(&mut self, service: &Service, now: Instant) {
         let runs = service.runs.live();
-        self.mute.retain(|vps, (id, until)| now < *until && runs.get(vps).is_some_and(|run| run.id == *id));
+        self.mute.retain(|server, (id, until)| now < *until && runs.get(server).is_some_and(|run| run.id == *id));
         for server_dir in service.server_dirs.all() {
-            if self.listeners.contains_key(&server_dir.vps) || self.mute.contains_key(&server_dir.vps) {
+            if self.listeners.contains_key(&server_dir.server) || self.mute.contains_key(&server_dir.server) {
                 continue;
             }
             let is_mute = |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&server_dir);
-            if let Some(run) = runs.get(&server_dir.vps).filter(is_mute) {
-                self.mute.insert(server_dir.vps, (run.id, now + REMINDER_INTERVAL));
+            if let Some(run) = runs.get(&server_dir.server).filter(is_mute) {
+                self.mute.insert(server_dir.server, (run.id, now + REMINDER_INTERVAL));
             } else if !is_test_boot(&server_dir)
                 && let Some(open) = ReportSocket::open(&server_dir)
             {
-                self.listeners.insert(server_dir.vps, Listener { open, budget: BUDGET_BYTES, next_reminder: now });
+                self.listeners.insert(server_dir.server, Listener { open, budget: BUDGET_BYTES, next_reminder: now });
             }
         }
-        for (&vps, listener) in self.listeners.iter_mut().filter(|(_, it)| it.next_reminder <= now) {
-            if self.to_host.try_send(SipReport { vps, datagram: &[] }.into_frame()).is_ok() {
+        for (&server, listener) in self.listeners.iter_mut().filter(|(_, it)| it.next_reminder <= now) {
+            if self.to_host.try_send(SipReport { server, datagram: &[] }.into_frame()).is_ok() {
                 listener.next_reminder = now + REMINDER_INTERVAL;
             }
         }
@@ -131,10 +131,10 @@ impl Relay {
         };
         let ready: Vec<bool> = watched.iter().map(|file| !file.revents().is_empty()).collect();
         let mut ready = ready.as_chunks().0.iter();
-        self.listeners.retain(|&vps, listener| {
+        self.listeners.retain(|&server, listener| {
             let [has_ended, has_datagram] = ready.next().copied().unwrap_or_default();
             if has_datagram && let Some(datagram) = listener.receive(&mut self.buffer) {
-                let _overloaded = self.to_host.try_send(SipReport { vps, datagram }.into_frame());
+                let _overloaded = self.to_host.try_send(SipReport { server, datagram }.into_frame());
             }
             !has_ended
         });

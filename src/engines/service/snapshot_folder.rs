@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::Service;
 use crate::context::CallContext;
@@ -24,7 +24,7 @@ const RECORDS_FOLDER: &str = "temporary-drafts";
 /// A temporary copy of a snapshot. Dropping this value wipes the copy.
 pub(crate) struct SnapshotFolder {
     store: Arc<dyn VolumeStore>,
-    draft_id: VpsId,
+    draft_id: ServerId,
     record: PathBuf,
     path: PathBuf,
 }
@@ -34,7 +34,7 @@ impl Service {
     pub(super) fn open_snapshot(
         &self,
         pool: &str,
-        snapshot: (VpsId, RecoveryPointId),
+        snapshot: (ServerId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
         // As with an image, the draft shares the snapshot's blocks. `draft` would copy them on ZFS.
@@ -46,14 +46,14 @@ impl Service {
     pub(super) fn temporary_draft(
         &self,
         pool: &str,
-        id: Option<VpsId>,
-        make: impl FnOnce(&dyn VolumeStore, VpsId) -> Result<PathBuf, Problem>,
+        id: Option<ServerId>,
+        make: impl FnOnce(&dyn VolumeStore, ServerId) -> Result<PathBuf, Problem>,
     ) -> Result<SnapshotFolder, Problem> {
         let store = self.pools.get(pool)?;
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let (draft_id, folder) =
-            (id.unwrap_or(VpsId::new(random)), self.server_dirs.directory.join(RECORDS_FOLDER));
+            (id.unwrap_or(ServerId::new(random)), self.server_dirs.directory.join(RECORDS_FOLDER));
         let record = folder.join(format!("{draft_id}.json"));
         fs::create_dir_all(&folder).failed_to("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;
@@ -69,7 +69,7 @@ impl Service {
         {
             let record = entry.path();
             let draft_id =
-                entry.file_name().to_str().and_then(|name| VpsId::parse(name.strip_suffix(".json")?));
+                entry.file_name().to_str().and_then(|name| ServerId::parse(name.strip_suffix(".json")?));
             let Some(draft_id) = draft_id else {
                 // The service was killed while it wrote this record, so no draft exists.
                 let _removed = fs::remove_file(&record);
@@ -98,7 +98,7 @@ impl Drop for SnapshotFolder {
 }
 
 /// Wipes a draft, and then removes its record. After a failure the next service tries again.
-fn wipe_draft(store: &dyn VolumeStore, draft_id: VpsId, record: &Path) {
+fn wipe_draft(store: &dyn VolumeStore, draft_id: ServerId, record: &Path) {
     if let Err(problem) = store.wipe(draft_id).and_then(|()| records::remove(record).failed_to("remove a record"))
     {
         tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}");

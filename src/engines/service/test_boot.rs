@@ -55,9 +55,9 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         let _volume = self.lock(fence, LockKind::Volume, context)?;
         let power = self.lock(fence, LockKind::Power, context)?;
-        let server_dir = self.server_dirs.of(fence.vps);
+        let server_dir = self.server_dirs.of(fence.server);
         if guest(&server_dir).is_some() {
-            return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
+            return Err(invalid(format!("{} runs here, so it cannot be tried", fence.server)));
         }
         definition.isolate();
         // The definition is written to disk, and the call's password must not be.
@@ -69,9 +69,9 @@ impl Service {
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let order = order.filter(|_| reply == Ok(HealthCheckResult::Answered));
-        let call = order.and_then(|order| self.call_copy(fence.vps, &definition, &order, context));
-        self.private_links.forget_isolated(fence.vps);
-        let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
+        let call = order.and_then(|order| self.call_copy(fence.server, &definition, &order, context));
+        self.private_links.forget_isolated(fence.server);
+        let _power = self.locks.take(fence.server, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&server_dir) {
             end_test_boot(&server_dir)?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use engine_protocol::{ECHO_NUMBER, EchoAccount, NicConfig, Password, RunConfig, TestCallOrder};
 use log_format::event::{EngineKind, Problem, TestCall, TestCallFault};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use traffic::test_call::{Caller, call};
 
 use super::health_checks::{misses_gateway, route_inside};
@@ -27,42 +27,42 @@ const BOOT_PAUSE: Duration = Duration::from_secs(5);
 
 /// The servers that are being called.
 #[derive(Default)]
-pub(super) struct RunningCalls(Mutex<BTreeSet<VpsId>>);
+pub(super) struct RunningCalls(Mutex<BTreeSet<ServerId>>);
 
 impl Service {
     pub(super) fn test_call(
         &self,
-        vps: VpsId,
+        server: ServerId,
         card: &NicConfig,
         order: TestCallOrder,
     ) -> Result<TestCall, Problem> {
-        let account = order.account.map_or_else(|| self.account_of_template(vps), Ok)?;
-        let route = self.route_to(vps, card).map_err(|problem| failed(problem.detail))?;
+        let account = order.account.map_or_else(|| self.account_of_template(server), Ok)?;
+        let route = self.route_to(server, card).map_err(|problem| failed(problem.detail))?;
         {
             let mut running = held(&self.test_calls.0);
-            if MAX_CALLS <= running.len() || !running.insert(vps) {
+            if MAX_CALLS <= running.len() || !running.insert(server) {
                 return Err(failed("another test call is in progress; try again in half a minute"));
             }
         }
         let call_by = |route: &SipRoute| call_echo(route, order.port, &account);
-        let made = match self.route_without_gateway(vps, card) {
+        let made = match self.route_without_gateway(server, card) {
             Some(inside) => call_by(&inside),
             None => call_by(&route).and_then(|first| {
                 // The guest may have looked for its gateway only now.
                 let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
-                let inside = self.route_without_gateway(vps, card).filter(|_| is_unanswered);
+                let inside = self.route_without_gateway(server, card).filter(|_| is_unanswered);
                 inside.as_ref().map_or(Ok(first), call_by)
             }),
         };
-        held(&self.test_calls.0).remove(&vps);
+        held(&self.test_calls.0).remove(&server);
         made
     }
 
     /// The way from a container to its own address, if it asks for its gateway in vain. It can then
     /// answer nothing outside its subnet, which is right where all phones are inside.
-    fn route_without_gateway(&self, vps: VpsId, card: &NicConfig) -> Option<SipRoute> {
+    fn route_without_gateway(&self, server: ServerId, card: &NicConfig) -> Option<SipRoute> {
         let main =
-            guest(&self.server_dirs.of(vps))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
+            guest(&self.server_dirs.of(server))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
         let process = Arc::new(main.pidfd);
         misses_gateway(&process, card).then(|| route_inside(&process, Some(card)))
     }
@@ -70,24 +70,24 @@ impl Service {
     /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
     pub(super) fn call_copy(
         &self,
-        vps: VpsId,
+        server: ServerId,
         definition: &RunConfig,
         order: &TestCallOrder,
         context: &CallContext,
     ) -> Option<TestCall> {
         let card = definition.card.as_ref()?;
-        let first = self.test_call(vps, card, order.clone()).ok()?;
+        let first = self.test_call(server, card, order.clone()).ok()?;
         if first.works() {
             return Some(first);
         }
         thread::sleep(BOOT_PAUSE);
         context.check().ok()?;
-        self.test_call(vps, card, order.clone()).ok()
+        self.test_call(server, card, order.clone()).ok()
     }
 
     /// The guest has written the password. It only goes into a digest, and back to that guest.
-    fn account_of_template(&self, vps: VpsId) -> Result<EchoAccount, Problem> {
-        let container = RunningContainer::find(&self.server_dirs.of(vps))?;
+    fn account_of_template(&self, server: ServerId) -> Result<EchoAccount, Problem> {
+        let container = RunningContainer::find(&self.server_dirs.of(server))?;
         let files = container.ok_or_else(|| failed("the server does not run"))?.files()?;
         let password = files.read_text(TEST_PASSWORD_FILE).trim().to_owned();
         if password.is_empty() {

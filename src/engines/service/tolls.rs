@@ -2,7 +2,7 @@
 
 use engine_protocol::{EndingRequest, HookedCall, RunConfig, TollOrders};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::Service;
 use super::hooks::Hook;
@@ -18,7 +18,7 @@ impl Service {
     /// A part that fails does not keep the others from being done.
     pub(super) fn end_tolls(
         &self,
-        vps: VpsId,
+        server: ServerId,
         definition: &RunConfig,
         orders: &TollOrders,
     ) -> Result<(), Problem> {
@@ -29,8 +29,8 @@ impl Service {
         {
             return Err(invalid(format!("a request has at most {} calls", TollOrders::MAX)));
         }
-        let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
-        let server_dir = self.server_dirs.of(vps);
+        let run = self.runs.live().remove(&server).ok_or_else(|| missing("the server does not run"))?;
+        let server_dir = self.server_dirs.of(server);
         let mut outcome =
             notify_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
         let is_own =

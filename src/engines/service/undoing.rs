@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine_protocol::SnapshotTrouble;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::locks::LockKind;
 use super::{Service, hooks, spawn_background};
@@ -22,7 +22,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// The running servers that have a trouble.
 #[derive(Default)]
-pub(super) struct PendingUndos(Mutex<BTreeMap<VpsId, Entry>>);
+pub(super) struct PendingUndos(Mutex<BTreeMap<ServerId, Entry>>);
 
 struct Entry {
     trouble: SnapshotTrouble,
@@ -32,33 +32,33 @@ struct Entry {
 }
 
 impl PendingUndos {
-    pub(super) fn of(&self, vps: VpsId) -> Option<SnapshotTrouble> {
+    pub(super) fn of(&self, server: ServerId) -> Option<SnapshotTrouble> {
         let is_shown = |entry: &&Entry| {
             entry.trouble != SnapshotTrouble::StillFrozen || USUAL_FREEZE <= entry.since.elapsed()
         };
-        held(&self.0).get(&vps).filter(is_shown).map(|entry| entry.trouble)
+        held(&self.0).get(&server).filter(is_shown).map(|entry| entry.trouble)
     }
 }
 
 impl Service {
     pub(super) fn keep_undoing(self: &Arc<Self>) {
         loop {
-            let trouble = |vps| {
-                let server_dir = self.server_dirs.of(vps);
+            let trouble = |server| {
+                let server_dir = self.server_dirs.of(server);
                 let hook = hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
-                Some((vps, hook.or_else(|| agent::trouble(&server_dir))?))
+                Some((server, hook.or_else(|| agent::trouble(&server_dir))?))
             };
             let (found, now) =
                 (BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble)), Instant::now());
             let mut known = held(&self.pending_undos.0);
-            known.retain(|vps, entry| found.get(vps) == Some(&entry.trouble));
-            for (vps, trouble) in found {
+            known.retain(|server, entry| found.get(server) == Some(&entry.trouble));
+            for (server, trouble) in found {
                 let entry =
-                    known.entry(vps).or_insert(Entry { trouble, since: now, next_attempt: Some(now) });
+                    known.entry(server).or_insert(Entry { trouble, since: now, next_attempt: Some(now) });
                 let is_due =
                     trouble != SnapshotTrouble::NotFrozen && entry.next_attempt.is_some_and(|at| at <= now);
                 // A guest can make an attempt slow, so each has a thread.
-                if is_due && spawn_background(self, move |service| service.undo(vps)).is_ok() {
+                if is_due && spawn_background(self, move |service| service.undo(server)).is_ok() {
                     entry.next_attempt = None;
                 }
             }
@@ -67,15 +67,15 @@ impl Service {
         }
     }
 
-    fn undo(&self, vps: VpsId) {
-        let server_dir = self.server_dirs.of(vps);
+    fn undo(&self, server: ServerId) {
+        let server_dir = self.server_dirs.of(server);
         // A snapshot that is at work holds this lock.
-        if let Some(_lock) = self.locks.try_take(vps, LockKind::Volume)
+        if let Some(_lock) = self.locks.try_take(server, LockKind::Volume)
             && let Err(problem) = agent::thaw_at(&server_dir).and(self.run_due_hook(&server_dir))
         {
-            tracing::warn!(%vps, "cannot undo what a snapshot has done: {problem}");
+            tracing::warn!("vps" = %server, "cannot undo what a snapshot has done: {problem}");
         }
-        if let Some(entry) = held(&self.pending_undos.0).get_mut(&vps) {
+        if let Some(entry) = held(&self.pending_undos.0).get_mut(&server) {
             entry.next_attempt = Some(Instant::now() + MAX_RETRY_DELAY.min(entry.since.elapsed() / 10));
         }
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::Usage;
 use log_format::event::{EngineKind, Problem, ProblemCode};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Service, guest, spawn_background};
 use crate::context::CallContext;
@@ -23,7 +23,7 @@ const MEASUREMENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 const MAX_METERS: usize = 4_096;
 
 #[derive(Default)]
-pub(super) struct Meters(Mutex<BTreeMap<VpsId, Arc<Meter>>>);
+pub(super) struct Meters(Mutex<BTreeMap<ServerId, Arc<Meter>>>);
 
 /// The figures of one server. Load and size are measured apart, so that a busy disk does not delay
 /// the list of processes.
@@ -49,38 +49,38 @@ struct Measurement<T> {
 }
 
 impl Meters {
-    fn of(&self, vps: VpsId) -> Arc<Meter> {
+    fn of(&self, server: ServerId) -> Arc<Meter> {
         let mut meters = held(&self.0);
         if meters.len() >= MAX_METERS {
             meters.retain(|_, meter| Arc::strong_count(meter) > 1);
         }
-        Arc::clone(meters.entry(vps).or_default())
+        Arc::clone(meters.entry(server).or_default())
     }
 
     /// When a server's volume was last counted, and what was found.
-    pub(super) fn last_size(&self, vps: VpsId) -> Option<(Instant, Option<Measured>)> {
-        let meter = self.of(vps);
+    pub(super) fn last_size(&self, server: ServerId) -> Option<(Instant, Option<Measured>)> {
+        let meter = self.of(server);
         let size = held(&meter.size);
         Some((size.measured?, size.value.as_ref().and_then(|size| size.as_ref().ok().copied())))
     }
 
-    pub(super) fn forget(&self, vps: VpsId) {
-        held(&self.0).remove(&vps);
+    pub(super) fn forget(&self, server: ServerId) {
+        held(&self.0).remove(&server);
     }
 }
 
 impl Service {
-    pub(super) fn inspect(self: &Arc<Self>, vps: VpsId) -> Result<Usage, Problem> {
-        let (meter, start) = (self.meters.of(vps), Instant::now());
+    pub(super) fn inspect(self: &Arc<Self>, server: ServerId) -> Result<Usage, Problem> {
+        let (meter, start) = (self.meters.of(server), Instant::now());
         self.measure(
             &meter,
             |meter| &meter.load,
-            move |service| guest(&service.server_dirs.of(vps)).map(|guest| guest.load()).unwrap_or_default(),
+            move |service| guest(&service.server_dirs.of(server)).map(|guest| guest.load()).unwrap_or_default(),
         )?;
         self.measure(
             &meter,
             |meter| &meter.size,
-            move |service| Some(service.measure_volume(vps, &CallContext::default())),
+            move |service| Some(service.measure_volume(server, &CallContext::default())),
         )?;
         let is_fresh = |measured: Option<Instant>| measured.is_some_and(|at| at >= start);
         wait_for(MEASUREMENT_TIMEOUT, || {
@@ -103,19 +103,19 @@ impl Service {
     }
 
     /// Counts a server's volume now. A volume that is not there yet is left for the next time.
-    pub(super) fn count_size(&self, vps: VpsId) {
-        let size = self.measure_volume(vps, &CallContext::default());
+    pub(super) fn count_size(&self, server: ServerId) {
+        let size = self.measure_volume(server, &CallContext::default());
         if !size.as_ref().is_err_and(|problem| problem.code == ProblemCode::Missing) {
-            let meter = self.meters.of(vps);
+            let meter = self.meters.of(server);
             let mut gauge = held(&meter.size);
             (gauge.value, gauge.measured) = (Some(size), Some(Instant::now()));
         }
     }
 
-    pub(super) fn measure_volume(&self, vps: VpsId, context: &CallContext) -> Result<Measured, Problem> {
+    pub(super) fn measure_volume(&self, server: ServerId, context: &CallContext) -> Result<Measured, Problem> {
         let (store, folder) =
-            self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
-        let size = store.size(vps, context)?;
+            self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume here")))?;
+        let size = store.size(server, context)?;
         if store.kind().engine() == EngineKind::Qemu {
             let beside =
                 fs::read_dir(folder).into_iter().flatten().flatten().filter(|file| file.file_name() != DISK);
@@ -125,7 +125,7 @@ impl Service {
                 for_quota: beside.fold(size.provisioned_bytes, u64::saturating_add),
             });
         }
-        let provisioned_bytes = self.disk_limit(vps).unwrap_or(size.provisioned_bytes);
+        let provisioned_bytes = self.disk_limit(server).unwrap_or(size.provisioned_bytes);
         Ok(Measured {
             size: VolumeSize { provisioned_bytes, ..size },
             for_quota: size.referenced_bytes.unwrap_or(0),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use engine_protocol::Fence;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::fences::Record;
 use super::locks::LockKind;
@@ -19,19 +19,19 @@ use crate::stores::{VolumeStore, manifests, parts_of};
 type Volume = (Arc<dyn VolumeStore>, PathBuf);
 
 impl Service {
-    pub(super) fn find_volume(&self, vps: VpsId) -> Result<Option<Volume>, Problem> {
-        Ok(self.find_pool(vps)?.map(|(_, volume)| volume))
+    pub(super) fn find_volume(&self, server: ServerId) -> Result<Option<Volume>, Problem> {
+        Ok(self.find_pool(server)?.map(|(_, volume)| volume))
     }
 
     /// The volume after the name of its pool. The one that the server has last used comes first.
-    pub(super) fn find_pool(&self, vps: VpsId) -> Result<Option<(String, Volume)>, Problem> {
-        let recorded = self.fences.record(vps).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
+    pub(super) fn find_pool(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
+        let recorded = self.fences.record(server).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
         let recorded = recorded.filter(|(store, pool)| store.is_ok() || parts_of(pool).is_some());
         let others =
             std::iter::once_with(|| self.pools.usable()).flatten().map(|(pool, store)| (Ok(store), pool));
         for (store, pool) in recorded.chain(others) {
             let store = store?;
-            if let Some(folder) = store.volume(vps)? {
+            if let Some(folder) = store.volume(server)? {
                 return Ok(Some((pool, (store, folder))));
             }
         }
@@ -39,53 +39,53 @@ impl Service {
     }
 
     /// The local pool that has a volume of a server, whichever system has made it.
-    pub(super) fn local_pool_with(&self, vps: VpsId) -> Option<String> {
-        let has_it = |(_, store): &(String, Arc<dyn VolumeStore>)| matches!(store.volume(vps), Ok(Some(_)));
+    pub(super) fn local_pool_with(&self, server: ServerId) -> Option<String> {
+        let has_it = |(_, store): &(String, Arc<dyn VolumeStore>)| matches!(store.volume(server), Ok(Some(_)));
         self.pools.usable().into_iter().find(has_it).map(|(pool, _)| pool)
     }
 
     /// Records a volume that came with an adopted pool, once the cluster has named it as this host's.
     pub(super) fn record_found_volume(&self, fence: Fence) -> Result<(), Problem> {
-        let found = self.fences.pool_of(fence.vps).is_none().then(|| self.local_pool_with(fence.vps));
+        let found = self.fences.pool_of(fence.server).is_none().then(|| self.local_pool_with(fence.server));
         found.flatten().map_or(Ok(()), |pool| self.fences.record_found(fence, pool))
     }
 
     pub(super) fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
-        let vps = fence.vps;
+        let server = fence.server;
         self.vacate(fence, context, |record| {
             // Remove only the volume that this service has made or started: a pool from another
             // host may hold another volume of the same server.
-            record.pools().iter().try_for_each(|pool| self.wipe_in(pool, vps))?;
-            if let Ok(Some((_, folder))) = self.pools.find_volume(vps) {
-                tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");
+            record.pools().iter().try_for_each(|pool| self.wipe_in(pool, server))?;
+            if let Ok(Some((_, folder))) = self.pools.find_volume(server) {
+                tracing::warn!("vps" = %server, folder = %folder.display(), "left a volume that this host has not made");
             }
-            self.pools.all_shared().iter().try_for_each(|(_, pool)| pool.remove_if_empty(vps, true))
+            self.pools.all_shared().iter().try_for_each(|(_, pool)| pool.remove_if_empty(server, true))
         })
     }
 
-    fn wipe_in(&self, pool: &str, vps: VpsId) -> Result<(), Problem> {
+    fn wipe_in(&self, pool: &str, server: ServerId) -> Result<(), Problem> {
         if let Some((shared, _)) = parts_of(pool) {
             let shared = self.pools.shared(shared)?;
-            if shared.remove_if_empty(vps, true).map(|()| !shared.has(vps))? {
+            if shared.remove_if_empty(server, true).map(|()| !shared.has(server))? {
                 return Ok(());
             }
         }
         // Fail if the pool is unavailable, or the volume would stay in it unnoticed.
         self.free_bytes(pool)?;
         let store = self.pools.get(pool)?;
-        store.wipe(vps).inspect(|()| manifests::remove(&store.home(), vps, None))
+        store.wipe(server).inspect(|()| manifests::remove(&store.home(), server, None))
     }
 
     /// Removes the volume that a move within this host has left. The server may have a later epoch.
     pub(super) fn drop_volume(&self, fence: Fence, pool: &str, context: &CallContext) -> Result<(), Problem> {
-        let (vps, _lock) = (fence.vps, self.locks.take(fence.vps, LockKind::Volume, context)?);
-        let own = self.pools.name_for(pool, vps);
+        let (server, _lock) = (fence.server, self.locks.take(fence.server, LockKind::Volume, context)?);
+        let own = self.pools.name_for(pool, server);
         let Some(record) = self.fences.admit_drop(fence)? else { return Ok(()) };
         if record.pools().len() == 2 && record.pools().contains(&own) {
-            self.wipe_in(&own, vps)?;
+            self.wipe_in(&own, server)?;
         }
-        self.pools.shared(pool).map_or(Ok(()), |shared| shared.remove_if_empty(vps, true))?;
-        self.meters.forget(vps);
+        self.pools.shared(pool).map_or(Ok(()), |shared| shared.remove_if_empty(server, true))?;
+        self.meters.forget(server);
         self.fences.record_drop(fence, &own)
     }
 
@@ -96,16 +96,16 @@ impl Service {
         context: &CallContext,
         give_up: impl FnOnce(Record) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (vps, server_dir) = (fence.vps, self.server_dirs.of(fence.vps));
+        let (server, server_dir) = (fence.server, self.server_dirs.of(fence.server));
         let kill = || {
-            self.runs.expect_end(vps);
+            self.runs.expect_end(server);
             guest(&server_dir).map_or(Ok(()), |guest| guest.kill())
         };
         // Kill before locking, to end a stop or a test boot that holds the locks.
         self.fences.admit_wipe(fence).and_then(|_| kill())?;
         let _locks = (
-            self.locks.take(vps, LockKind::Volume, context)?,
-            self.locks.take(vps, LockKind::Power, context)?,
+            self.locks.take(server, LockKind::Volume, context)?,
+            self.locks.take(server, LockKind::Power, context)?,
         );
         let record = self.fences.admit_wipe(fence)?;
         kill()?;
@@ -114,8 +114,8 @@ impl Service {
         self.server_dirs.update_dhcp(&server_dir);
         records::remove(&server_dir.folder).failed_to("remove the server's definition")?;
         give_up(record)?;
-        self.meters.forget(vps);
-        self.leases.forget_if_expired(vps);
+        self.meters.forget(server);
+        self.leases.forget_if_expired(server);
         let _removed_at_the_next_renewal = self.deadlines.follow();
         self.fences.record_volume(fence, None).and(self.leases.save())
     }

@@ -2,7 +2,7 @@
 
 use engine_protocol::{DeadConnection, RunConfig};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Service, guest};
 use crate::network::{ports, wake};
@@ -11,18 +11,18 @@ use crate::problem::missing;
 impl Service {
     pub(super) fn wake(
         &self,
-        vps: VpsId,
+        server: ServerId,
         definition: &RunConfig,
         connections: &[DeadConnection],
     ) -> Result<(), Problem> {
-        let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
+        let run = self.runs.live().remove(&server).ok_or_else(|| missing("the server does not run"))?;
         if run.engine == EngineKind::Lxc {
             return wake::from_container(
                 &run.pidfd,
                 &Vec::from_iter(connections.iter().filter_map(wake::bare_ack)),
             );
         }
-        let server_dir = self.server_dirs.of(vps);
+        let server_dir = self.server_dirs.of(server);
         // A machine gets a new MAC address only at its next start.
         let first_mac = guest(&server_dir).and_then(|guest| guest.state().mac);
         for own in definition.addresses().filter(|own| own.bridge.is_some()) {

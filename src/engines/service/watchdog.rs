@@ -10,7 +10,7 @@ use std::thread::{self, Builder, JoinHandle};
 use std::time::Duration;
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::leases::Leases;
 use super::runs::Runs;
@@ -24,20 +24,20 @@ pub(super) fn start(server_dirs: ServerDirs, leases: Arc<Leases>, runs: Arc<Runs
 }
 
 fn watch(server_dirs: &ServerDirs, leases: &Leases, runs: &Runs) {
-    let mut stopping: BTreeMap<VpsId, JoinHandle<()>> = BTreeMap::new();
+    let mut stopping: BTreeMap<ServerId, JoinHandle<()>> = BTreeMap::new();
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
-        for (vps, grace) in leases.to_stop() {
-            let Some(guest) = guest(&server_dirs.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
+        for (server, grace) in leases.to_stop() {
+            let Some(guest) = guest(&server_dirs.of(server)).filter(|_| !stopping.contains_key(&server)) else {
                 continue;
             };
-            runs.expect_end(vps);
+            runs.expect_end(server);
             let started = Builder::new().spawn(move || {
                 let stop = guest.stop(grace);
-                tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out; it starts again once \
+                tracing::warn!("vps" = %server, ?stop, "stopped a server whose lease has run out; it starts again once \
                      Palisade runs here and has quorum");
             });
-            stopping.extend(started.map(|stop| (vps, stop)));
+            stopping.extend(started.map(|stop| (server, stop)));
         }
         thread::sleep(POLL_INTERVAL);
     }

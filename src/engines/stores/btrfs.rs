@@ -16,7 +16,7 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use self::quota::Quotas;
@@ -70,9 +70,9 @@ impl Btrfs {
         let mut send = command("btrfs");
         send.args(["send", "-q"]).args(options);
         if let Some(base) = header.base {
-            send.arg("-p").arg(self.tree.existing_point((header.vps, base.point))?);
+            send.arg("-p").arg(self.tree.existing_point((header.server, base.point))?);
         }
-        send.arg(self.tree.existing_point((header.vps, header.snapshot.point))?);
+        send.arg(self.tree.existing_point((header.server, header.snapshot.point))?);
         Ok(send)
     }
 
@@ -81,7 +81,7 @@ impl Btrfs {
     fn copy_base(&self, header: &StreamHeader, folder: &Path) -> Result<Option<Guid>, Problem> {
         let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
-        snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy)?;
+        snapshot_read_only(&self.tree.existing_point((header.server, base.point))?, &copy)?;
         self.quotas.lift(&copy);
         Ok(Some(describe(&copy)?.uuid))
     }
@@ -107,12 +107,12 @@ impl VolumeStore for Btrfs {
         self.tree.home.clone()
     }
 
-    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+    fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
         self.tree.servers()
     }
 
-    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
-        Ok(Timestamp::from_seconds(describe(&self.tree.existing_point((vps, point))?)?.made_at))
+    fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
+        Ok(Timestamp::from_seconds(describe(&self.tree.existing_point((server, point))?)?.made_at))
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -123,20 +123,20 @@ impl VolumeStore for Btrfs {
         self.quotas.sysfs()?.devices()
     }
 
-    fn quotas(&self, servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
-        self.quotas.read(servers.iter().filter_map(|vps| Some((*vps, self.tree.volume(*vps)?))).collect())
+    fn quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
+        self.quotas.read(servers.iter().filter_map(|server| Some((*server, self.tree.volume(*server)?))).collect())
     }
 
-    fn set_quota(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
-        self.quotas.set(vps, bytes)
+    fn set_quota(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
+        self.quotas.set(server, bytes)
     }
 
-    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
-        Ok(self.tree.volume(vps))
+    fn volume(&self, server: ServerId) -> Result<Option<PathBuf>, Problem> {
+        Ok(self.tree.volume(server))
     }
 
-    fn draft(&self, vps: VpsId, from: Option<(VpsId, RecoveryPointId)>, _: &CallContext) -> Result<PathBuf, Problem> {
-        let draft = self.tree.clear_draft(vps)?;
+    fn draft(&self, server: ServerId, from: Option<(ServerId, RecoveryPointId)>, _: &CallContext) -> Result<PathBuf, Problem> {
+        let draft = self.tree.clear_draft(server)?;
         if let Some(key) = from {
             subvolumes::snapshot_writable(&self.tree.existing_point(key)?, &draft)?;
             self.quotas.lift(&draft);
@@ -146,20 +146,20 @@ impl VolumeStore for Btrfs {
         Ok(draft)
     }
 
-    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        self.tree.finish(vps, |draft| {
+    fn finish(&self, server: ServerId) -> Result<PathBuf, Problem> {
+        self.tree.finish(server, |draft| {
             let synced = File::open(draft).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
             synced.map_err(failed("write the volume to the disk"))
         })
     }
 
-    fn finish_from_image(&self, vps: VpsId) -> Result<PathBuf, Problem> {
+    fn finish_from_image(&self, server: ServerId) -> Result<PathBuf, Problem> {
         // A temporary snapshot flushes only this subvolume, while `syncfs` would flush the whole
         // pool.
-        let (key, context) = ((vps, RecoveryPointId::default()), CallContext::default());
+        let (key, context) = ((server, RecoveryPointId::default()), CallContext::default());
         let _guard = self.inbox().locks().wait(key, &context)?;
-        self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(vps), path))?;
-        self.tree.finish(vps, |_| Ok(()))
+        self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(server), path))?;
+        self.tree.finish(server, |_| Ok(()))
     }
 
     fn await_freed_space(&self, context: &CallContext) {
@@ -171,34 +171,34 @@ impl VolumeStore for Btrfs {
         }
     }
 
-    fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        self.tree.wipe(vps)
+    fn wipe(&self, server: ServerId) -> Result<(), Problem> {
+        self.tree.wipe(server)
     }
 
     fn snapshot(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         _: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        self.snapshot_paused(vps, point, &|instant| instant(), context)
+        self.snapshot_paused(server, point, &|instant| instant(), context)
     }
 
     fn snapshot_paused(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.inbox().reserve(vps, point, context)?;
-        let path = self.tree.point((vps, point));
+        let _guard = self.inbox().reserve(server, point, context)?;
+        let path = self.tree.point((server, point));
         if path.exists() {
             return Ok(());
         }
-        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
-        self.tree.with_staging_path((vps, point), |folder| {
+        let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
+        self.tree.with_staging_path((server, point), |folder| {
             let mut parts = Vec::new();
             pause(&mut || {
                 let paths = subvolumes::paths_in(&volume)?;
@@ -211,15 +211,15 @@ impl VolumeStore for Btrfs {
                 return Ok(());
             }
             self.quotas.lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
-            self.quotas.with_slack(vps, || nested::reserve_inode_numbers(&volume, folder, context))?;
+            self.quotas.with_slack(server, || nested::reserve_inode_numbers(&volume, folder, context))?;
             nested::copy_into_snapshot(folder, &parts, context)?;
             snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path)
         })
     }
 
-    fn is_unchanged(&self, vps: VpsId, point: RecoveryPointId, round: Timestamp) -> Result<bool, Problem> {
-        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
-        let snapshot = describe(&self.tree.existing_point((vps, point))?)?;
+    fn is_unchanged(&self, server: ServerId, point: RecoveryPointId, round: Timestamp) -> Result<bool, Problem> {
+        let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
+        let snapshot = describe(&self.tree.existing_point((server, point))?)?;
         let is_same = || {
             describe(&volume)
                 .map(|now| (Some(now.uuid), now.changed_in) == (snapshot.parent_uuid, snapshot.changed_in))
@@ -231,20 +231,20 @@ impl VolumeStore for Btrfs {
         self.flush_for(round).and_then(|()| is_same())
     }
 
-    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
-        read(&self.tree.existing_point((vps, point))?)
+    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+        read(&self.tree.existing_point((server, point))?)
     }
 
-    fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
-        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+    fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
+        let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         let (referenced_bytes, exclusive_bytes) = self.quotas.use_of(volume).unzip();
         Ok(VolumeSize { provisioned_bytes: self.capacity()?.total_bytes, referenced_bytes, exclusive_bytes })
     }
 
-    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
+    fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
         let mut found = Vec::new();
-        for point in self.tree.points(vps)? {
-            let path = self.tree.point((vps, point));
+        for point in self.tree.points(server)? {
+            let path = self.tree.point((server, point));
             match describe(&path) {
                 Ok(own) if own.is_read_only => {
                     found.push((own.id, Snapshot { point, guid: own.received_uuid.unwrap_or(own.uuid) }))
@@ -268,14 +268,14 @@ impl VolumeStore for Btrfs {
     }
 
     fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        let point = self.tree.existing_point((header.vps, header.snapshot.point))?;
+        let point = self.tree.existing_point((header.server, header.snapshot.point))?;
         let counted = header.base.is_none().then(|| self.quotas.referenced_by(&point)).flatten();
         counted.map_or_else(|| self.estimate(header, context), Ok)
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
         let mut send = self.send_command(header, &[])?;
-        let point = File::open(self.tree.point((header.vps, header.snapshot.point)));
+        let point = File::open(self.tree.point((header.server, header.snapshot.point)));
         let result = cache::with_advisor(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
             program::copy_output(
                 &mut send,
@@ -293,7 +293,7 @@ impl VolumeStore for Btrfs {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let key = (header.vps, header.snapshot.point);
+        let key = (header.server, header.snapshot.point);
         self.tree.with_staging_path(key, |folder| {
             subvolumes::create(folder)?;
             let base_copy = self.copy_base(header, folder)?;
@@ -321,8 +321,8 @@ impl VolumeStore for Btrfs {
         })
     }
 
-    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.tree.remove_point((vps, point))
+    fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+        self.tree.remove_point((server, point))
     }
 
     fn sweep(&self) -> Result<(), Problem> {

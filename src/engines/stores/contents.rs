@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use crate::files;
 use crate::problem::{invalid, quoted};
@@ -12,9 +12,9 @@ use crate::problem::{invalid, quoted};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
     /// The volume of this virtual server.
-    Volume(VpsId),
+    Volume(ServerId),
     /// A snapshot of this virtual server, or an added image.
-    Snapshot(VpsId, RecoveryPointId),
+    Snapshot(ServerId, RecoveryPointId),
     /// The path of a file, or the name of a dataset, that Palisade did not make.
     Foreign(String),
 }
@@ -28,12 +28,12 @@ impl Content {
 
     pub(super) fn refusal(&self) -> Problem {
         let reason = match self {
-            Self::Volume(vps) => format!("the disk of the server {vps}; move or delete that server first"),
-            Self::Snapshot(vps, point) if vps.get() == point.get() => {
-                format!("the image {vps}; remove that image first")
+            Self::Volume(server) => format!("the disk of the server {server}; move or delete that server first"),
+            Self::Snapshot(server, point) if server.get() == point.get() => {
+                format!("the image {server}; remove that image first")
             }
-            Self::Snapshot(vps, point) => format!(
-                "the recovery point {point} of the server {vps}; remove that snapshot, backup or replica first"
+            Self::Snapshot(server, point) => format!(
+                "the recovery point {point} of the server {server}; remove that snapshot, backup or replica first"
             ),
             Self::Foreign(name) => {
                 format!("{}, which Palisade did not make; move it away first", quoted(name))

@@ -18,13 +18,13 @@ impl Incoming for BufReader<PipeReader> {
 /// After a failure the caller must not use what `to` has of the snapshot.
 pub(crate) fn copy_snapshot(
     [from, to]: [&dyn VolumeStore; 2],
-    (vps, point): Key,
+    (server, point): Key,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let snapshot = from.snapshots(vps)?.into_iter().find(|own| own.point == point);
-    let header = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
-    to.remove_snapshot(vps, point)?;
-    let _guard = to.inbox().admit(vps, point, true, context)?;
+    let snapshot = from.snapshots(server)?.into_iter().find(|own| own.point == point);
+    let header = StreamHeader { server, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+    to.remove_snapshot(server, point)?;
+    let _guard = to.inbox().admit(server, point, true, context)?;
     let (reader, mut writer) = io::pipe().failed_to("make a pipe")?;
     thread::scope(|scope| {
         let sending = scope.spawn(move || from.send(&header, &mut writer, context));

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::Content;
 use super::locks::{Guard, Locks};
@@ -26,17 +26,17 @@ const MAX_REFUSED_SNAPSHOTS: usize = 256;
 const SPOOL_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
 
 /// Identifies a snapshot in a pool: its virtual server and its id.
-pub(super) type Key = (VpsId, RecoveryPointId);
+pub(super) type Key = (ServerId, RecoveryPointId);
 
 /// The name of a snapshot's file or folder.
-pub(super) fn name_of((vps, point): Key) -> String {
-    format!("{vps}-{point}")
+pub(super) fn name_of((server, point): Key) -> String {
+    format!("{server}-{point}")
 }
 
 /// Parses the name of a snapshot's file or folder; the reverse of [`name_of`].
 pub(super) fn key_of(name: &str) -> Option<Key> {
-    let (vps, point) = name.split_once('-')?;
-    VpsId::parse(vps).zip(RecoveryPointId::parse(point))
+    let (server, point) = name.split_once('-')?;
+    ServerId::parse(server).zip(RecoveryPointId::parse(point))
 }
 
 /// A pool's state of incoming snapshots: partly received streams, locks, and refused snapshots.
@@ -66,30 +66,30 @@ impl Inbox {
     /// the list of dropped ones, so that a late ordinary transfer is still refused.
     pub(crate) fn admit(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         is_return: bool,
         context: &CallContext,
     ) -> Result<Guard<'_, Key>, Problem> {
-        let guard = self.locks.cancel_holder_and_acquire((vps, point), context)?;
-        if is_return { Ok(guard) } else { self.refuse_dropped(vps, point).map(|()| guard) }
+        let guard = self.locks.cancel_holder_and_acquire((server, point), context)?;
+        if is_return { Ok(guard) } else { self.refuse_dropped(server, point).map(|()| guard) }
     }
 
     /// Takes the lock for making a snapshot. A dropped one is refused, so that a late request
     /// cannot bring it back.
     pub(super) fn reserve(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<Guard<'_, Key>, Problem> {
-        let guard = self.locks.wait((vps, point), context)?;
-        self.refuse_dropped(vps, point).map(|()| guard)
+        let guard = self.locks.wait((server, point), context)?;
+        self.refuse_dropped(server, point).map(|()| guard)
     }
 
-    fn refuse_dropped(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
+    fn refuse_dropped(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
-        if dropped.as_chunks().0.contains(&key_hash((vps, point))) {
+        if dropped.as_chunks().0.contains(&key_hash((server, point))) {
             let detail = format!("recovery point {point} was removed from this pool, and is not taken again");
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
@@ -97,27 +97,27 @@ impl Inbox {
     }
 
     /// Notes that the store has refused an incremental stream of a snapshot.
-    pub(crate) fn record_refusal(&self, vps: VpsId, point: RecoveryPointId) {
+    pub(crate) fn record_refusal(&self, server: ServerId, point: RecoveryPointId) {
         let mut refused = held(&self.refused);
-        refused.push_front((vps, point));
+        refused.push_front((server, point));
         refused.truncate(MAX_REFUSED_SNAPSHOTS);
     }
 
     /// Whether an incremental stream of this snapshot was refused, so that a full one is needed.
-    pub(crate) fn needs_full_stream(&self, vps: VpsId, point: RecoveryPointId) -> bool {
-        held(&self.refused).contains(&(vps, point))
+    pub(crate) fn needs_full_stream(&self, server: ServerId, point: RecoveryPointId) -> bool {
+        held(&self.refused).contains(&(server, point))
     }
 
     /// The file with the bytes that have arrived of a snapshot.
-    pub(crate) fn spool(&self, vps: VpsId, point: RecoveryPointId) -> PathBuf {
-        self.spools.join(name_of((vps, point)))
+    pub(crate) fn spool(&self, server: ServerId, point: RecoveryPointId) -> PathBuf {
+        self.spools.join(name_of((server, point)))
     }
 
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
-    pub(super) fn close(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.record_dropped(key_hash((vps, point)))?;
-        let _guard = self.locks.cancel_holder_and_acquire((vps, point), &CallContext::default())?;
-        files::remove(&self.spool(vps, point))
+    pub(super) fn close(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+        self.record_dropped(key_hash((server, point)))?;
+        let _guard = self.locks.cancel_holder_and_acquire((server, point), &CallContext::default())?;
+        files::remove(&self.spool(server, point))
     }
 
     pub(super) const fn locks(&self) -> &Locks<Key> {

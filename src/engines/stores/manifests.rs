@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use engine_protocol::Manifest;
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::VolumeStore;
 use crate::problem::{IoContext, invalid};
@@ -21,12 +21,12 @@ pub(super) const FOLDER: &str = "manifests";
 const MAX_IDLE_TIME: Duration = Duration::from_secs(24 * 3_600);
 const VOLUME_FILE: &str = "volume.json";
 
-fn folder_of(home: &Path, vps: VpsId) -> PathBuf {
-    home.join(FOLDER).join(vps.to_string())
+fn folder_of(home: &Path, server: ServerId) -> PathBuf {
+    home.join(FOLDER).join(server.to_string())
 }
 
-fn file_of(home: &Path, vps: VpsId, point: Option<RecoveryPointId>) -> PathBuf {
-    folder_of(home, vps).join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
+fn file_of(home: &Path, server: ServerId, point: Option<RecoveryPointId>) -> PathBuf {
+    folder_of(home, server).join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
 }
 
 /// A manifest as people read it.
@@ -62,15 +62,15 @@ fn write_with(
 }
 
 /// The manifest of a volume or a snapshot, if it can be read and describes that data.
-pub(crate) fn read(home: &Path, vps: VpsId, point: Option<RecoveryPointId>) -> Option<Manifest> {
-    let manifest: Manifest = records::read(&file_of(home, vps, point)).ok()??;
-    (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (vps, point)).then_some(manifest)
+pub(crate) fn read(home: &Path, server: ServerId, point: Option<RecoveryPointId>) -> Option<Manifest> {
+    let manifest: Manifest = records::read(&file_of(home, server, point)).ok()??;
+    (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (server, point)).then_some(manifest)
 }
 
 /// Removes a manifest after its data. One that stays goes with a later sweep.
-pub(crate) fn remove(home: &Path, vps: VpsId, point: Option<RecoveryPointId>) {
-    let _swept_later = files::remove(&file_of(home, vps, point));
-    let _has_others = files::remove_empty(&folder_of(home, vps));
+pub(crate) fn remove(home: &Path, server: ServerId, point: Option<RecoveryPointId>) {
+    let _swept_later = files::remove(&file_of(home, server, point));
+    let _has_others = files::remove_empty(&folder_of(home, server));
 }
 
 /// Removes the old manifests of data that the pool lacks.
@@ -80,19 +80,19 @@ pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
         let modified = fs::metadata(file).and_then(|found| found.modified());
         modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| MAX_IDLE_TIME < age))
     };
-    for vps in
-        files::names(&home.join(FOLDER)).unwrap_or_default().iter().filter_map(|name| VpsId::parse(name))
+    for server in
+        files::names(&home.join(FOLDER)).unwrap_or_default().iter().filter_map(|name| ServerId::parse(name))
     {
-        let mut old = files::names(&folder_of(&home, vps))?;
-        old.retain(|name| is_old(&folder_of(&home, vps).join(name)));
+        let mut old = files::names(&folder_of(&home, server))?;
+        old.retain(|name| is_old(&folder_of(&home, server).join(name)));
         let points =
             Vec::from_iter(old.iter().filter_map(|name| RecoveryPointId::parse(name.strip_suffix(".json")?)));
-        let held = if points.is_empty() { Vec::new() } else { store.snapshots(vps)? };
+        let held = if points.is_empty() { Vec::new() } else { store.snapshots(server)? };
         for point in points.into_iter().filter(|point| held.iter().all(|other| other.point != *point)) {
-            remove(&home, vps, Some(point));
+            remove(&home, server, Some(point));
         }
-        if old.iter().any(|name| name == VOLUME_FILE) && store.volume(vps)?.is_none() {
-            remove(&home, vps, None);
+        if old.iter().any(|name| name == VOLUME_FILE) && store.volume(server)?.is_none() {
+            remove(&home, server, None);
         }
     }
     Ok(())

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 
 use engine_protocol::{FailureSentence, PrerequisiteSentence, Space};
 use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCode, StoreKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use self::maintenance::Maintenance;
@@ -136,8 +136,8 @@ impl Pools {
 
     /// The store of the pool with this name, which is opened if necessary.
     pub fn get(&self, name: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
-        if let Some((pool, vps)) = shared::parts_of(name) {
-            return self.shared(pool)?.store(vps);
+        if let Some((pool, server)) = shared::parts_of(name) {
+            return self.shared(pool)?.store(server);
         }
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
         let record = self.finished_records().into_iter().find(|record| record.name == name);
@@ -161,9 +161,9 @@ impl Pools {
 
     /// The usable pool that has the volume of a virtual server, and its folder.
     #[expect(clippy::type_complexity, reason = "a pair")]
-    pub fn find_volume(&self, vps: VpsId) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem> {
+    pub fn find_volume(&self, server: ServerId) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem> {
         for (_, store) in self.usable() {
-            if let Some(folder) = store.volume(vps)? {
+            if let Some(folder) = store.volume(server)? {
                 return Ok(Some((store, folder)));
             }
         }

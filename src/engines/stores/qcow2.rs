@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use self::layers::Disk;
@@ -47,18 +47,18 @@ impl Qcow2 {
         Ok(Self { tree: Tree::open(home, records, files::remove)? })
     }
 
-    fn files(&self, vps: VpsId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
-        Ok(self.tree.existing_point((vps, snapshot.point))?.join(FILES_DIR))
+    fn files(&self, server: ServerId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
+        Ok(self.tree.existing_point((server, snapshot.point))?.join(FILES_DIR))
     }
 
     fn base(&self, header: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
-        header.base.map(|base| self.files(header.vps, base)).transpose()
+        header.base.map(|base| self.files(header.server, base)).transpose()
     }
 
-    fn numbered_snapshots(&self, vps: VpsId) -> Result<Vec<(u128, Snapshot)>, Problem> {
+    fn numbered_snapshots(&self, server: ServerId) -> Result<Vec<(u128, Snapshot)>, Problem> {
         let mut found = Vec::new();
-        for point in self.tree.points(vps)? {
-            let label = files::read_or_empty(&self.tree.point((vps, point)).join(LABEL_FILE))?;
+        for point in self.tree.points(server)? {
+            let label = files::read_or_empty(&self.tree.point((server, point)).join(LABEL_FILE))?;
             if let [guid, number] = *label.as_chunks().0 {
                 found.push((u128::from_be_bytes(number), Snapshot { point, guid }));
             }
@@ -87,14 +87,14 @@ impl Qcow2 {
     /// Has the engine copy the volume's disk into the snapshot that is being made in `folder`.
     fn copy_disk(
         &self,
-        (vps, guid): (VpsId, Guid),
+        (server, guid): (ServerId, Guid),
         (disk, folder): (&Path, &Path),
         copy: CopyDisk<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let (target, files) = (folder.join(RAW_DISK), folder.join(FILES_DIR));
         let admit = |bytes| self.check_space(disk, bytes, context);
-        let mut earlier = Vec::from_iter(self.snapshots(vps)?.into_iter().rev());
+        let mut earlier = Vec::from_iter(self.snapshots(server)?.into_iter().rev());
         // Each further round follows the removal of one of the earlier snapshots.
         loop {
             let guids = Vec::from_iter(earlier.iter().map(|snapshot| snapshot.guid));
@@ -108,8 +108,8 @@ impl Qcow2 {
                         return files::rename(&target, &files.join(RAW_DISK));
                     }
                 };
-            let base = earlier.iter().find(|snapshot| snapshot.guid == since).map(|base| (vps, base.point));
-            let base = self.tree.point(base.ok_or_else(|| no_volume(vps))?);
+            let base = earlier.iter().find(|snapshot| snapshot.guid == since).map(|base| (server, base.point));
+            let base = self.tree.point(base.ok_or_else(|| no_volume(server))?);
             let extend = || {
                 let length = fs::metadata(&target)?.len();
                 fs::rename(&target, layers::begin(&files)?)?;
@@ -140,29 +140,29 @@ impl VolumeStore for Qcow2 {
         self.tree.home.clone()
     }
 
-    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+    fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
         self.tree.servers()
     }
 
-    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
-        files::modified_at(&self.tree.existing_point((vps, point))?.join(LABEL_FILE))
+    fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
+        files::modified_at(&self.tree.existing_point((server, point))?.join(LABEL_FILE))
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
         self.tree.capacity()
     }
 
-    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
-        Ok(self.tree.volume(vps))
+    fn volume(&self, server: ServerId) -> Result<Option<PathBuf>, Problem> {
+        Ok(self.tree.volume(server))
     }
 
     fn draft(
         &self,
-        vps: VpsId,
-        from: Option<(VpsId, RecoveryPointId)>,
+        server: ServerId,
+        from: Option<(ServerId, RecoveryPointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
-        let draft = self.tree.clear_draft(vps)?;
+        let draft = self.tree.clear_draft(server)?;
         let point = from.map(|key| self.tree.existing_point(key)).transpose()?;
         files::make_folder(&draft)?;
         if let Some(source) = point.map(|point| point.join(FILES_DIR)) {
@@ -172,8 +172,8 @@ impl VolumeStore for Qcow2 {
             } else if source.join(RAW_DISK).exists() {
                 convert(("raw", &source.join(RAW_DISK)), ("qcow2", &draft.join(DISK)), context)?;
             }
-            let mut own = self.snapshots(vps)?.into_iter().filter(|_| draft.join(DISK).exists());
-            if let Some(snapshot) = own.find(|own| Some((vps, own.point)) == from) {
+            let mut own = self.snapshots(server)?.into_iter().filter(|_| draft.join(DISK).exists());
+            if let Some(snapshot) = own.find(|own| Some((server, own.point)) == from) {
                 let mut add = command("qemu-img");
                 add.args(["bitmap", "--add", "-f", "qcow2"]).arg(draft.join(DISK));
                 program::run(add.arg(bitmap_name(snapshot.guid)), context)?;
@@ -185,8 +185,8 @@ impl VolumeStore for Qcow2 {
         Ok(draft)
     }
 
-    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        self.tree.finish(vps, |draft| {
+    fn finish(&self, server: ServerId) -> Result<PathBuf, Problem> {
+        self.tree.finish(server, |draft| {
             if let Some(disk) = CephDisk::of(draft)? {
                 disk.import(&draft.join(DISK), virtual_bytes(draft).map_err(failed("read the disk"))?)?;
             }
@@ -194,24 +194,24 @@ impl VolumeStore for Qcow2 {
         })
     }
 
-    fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        self.tree.wipe(vps)?;
-        CephDisk::of(&self.tree.draft(vps))?.map_or(Ok(()), |disk| disk.remove())
+    fn wipe(&self, server: ServerId) -> Result<(), Problem> {
+        self.tree.wipe(server)?;
+        CephDisk::of(&self.tree.draft(server))?.map_or(Ok(()), |disk| disk.remove())
     }
 
     fn snapshot(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         copy: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.inbox().reserve(vps, point, context)?;
-        if self.tree.point((vps, point)).exists() {
+        let _guard = self.inbox().reserve(server, point, context)?;
+        if self.tree.point((server, point)).exists() {
             return Ok(());
         }
-        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
-        self.tree.with_staging_path((vps, point), |folder| {
+        let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
+        self.tree.with_staging_path((server, point), |folder| {
             let (target, disk, guid) = (folder.join(FILES_DIR), volume.join(DISK), files::random()?);
             files::make_folder(&target)?;
             // An ISO never changes, so it is shared and not copied.
@@ -222,26 +222,26 @@ impl VolumeStore for Qcow2 {
             copy_small_files(&volume, &target, context)?;
             match copy {
                 _ if !disk.exists() => {}
-                Some(copy) => self.copy_disk((vps, guid), (&disk, folder), copy, context)?,
+                Some(copy) => self.copy_disk((server, guid), (&disk, folder), copy, context)?,
                 None => {
                     self.check_space(&disk, None, context)?;
                     convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;
                 }
             }
-            self.commit(folder, (vps, point), guid)
+            self.commit(folder, (server, point), guid)
         })
     }
 
-    fn full_read_reason(&self, vps: VpsId, point: RecoveryPointId) -> Option<String> {
-        fs::read_to_string(self.tree.point((vps, point)).join(FULL_READ_REASON_FILE)).ok()
+    fn full_read_reason(&self, server: ServerId, point: RecoveryPointId) -> Option<String> {
+        fs::read_to_string(self.tree.point((server, point)).join(FULL_READ_REASON_FILE)).ok()
     }
 
-    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
-        read(&self.tree.existing_point((vps, point))?.join(FILES_DIR))
+    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+        read(&self.tree.existing_point((server, point))?.join(FILES_DIR))
     }
 
-    fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
-        let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
+    fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
+        let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         let used = allocated(&volume)?;
         let provisioned_bytes = virtual_bytes(&volume).unwrap_or(used);
         // Ceph would have to visit each object of the disk to count it.
@@ -249,17 +249,17 @@ impl VolumeStore for Qcow2 {
         Ok(VolumeSize { provisioned_bytes, referenced_bytes: used, exclusive_bytes: used })
     }
 
-    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
-        Ok(self.numbered_snapshots(vps)?.into_iter().map(|(_, snapshot)| snapshot).collect())
+    fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
+        Ok(self.numbered_snapshots(server)?.into_iter().map(|(_, snapshot)| snapshot).collect())
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        let (folder, base) = (self.files(header.vps, header.snapshot)?, self.base(header)?);
+        let (folder, base) = (self.files(header.server, header.snapshot)?, self.base(header)?);
         stream::estimate(&folder, base.as_deref(), context).map_err(failed("read the snapshot"))
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
-        let (folder, base) = (self.files(header.vps, header.snapshot)?, self.base(header)?);
+        let (folder, base) = (self.files(header.server, header.snapshot)?, self.base(header)?);
         let mut out = BufWriter::with_capacity(CHUNK_BYTES, out);
         stream::write(&folder, base.as_deref(), &mut out, context).map_err(failed("read the snapshot"))
     }
@@ -270,7 +270,7 @@ impl VolumeStore for Qcow2 {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (key, base) = ((header.vps, header.snapshot.point), self.base(header)?);
+        let (key, base) = ((header.server, header.snapshot.point), self.base(header)?);
         self.tree.with_staging_path(key, |folder| {
             let target = folder.join(FILES_DIR);
             files::make_folder(&target)?;
@@ -283,8 +283,8 @@ impl VolumeStore for Qcow2 {
         })
     }
 
-    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.tree.remove_point((vps, point))
+    fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+        self.tree.remove_point((server, point))
     }
 
     fn sweep(&self) -> Result<(), Problem> {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use engine_protocol::{Attachment, Fence, OrphanedImage, Password};
 use log_format::event::{CephPool, EngineKind, Problem};
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 use serde::{Deserialize, Serialize};
 
 use self::ceph::Ceph;
@@ -69,8 +69,8 @@ pub type EndGuest<'a> = &'a dyn Fn() -> Result<(), Problem>;
 /// A pool of Ceph, with the images that this host has.
 pub struct SharedPool {
     ceph: Ceph,
-    stores: Mutex<BTreeMap<VpsId, Arc<dyn VolumeStore>>>,
-    locks: Locks<VpsId>,
+    stores: Mutex<BTreeMap<ServerId, Arc<dyn VolumeStore>>>,
+    locks: Locks<ServerId>,
     health: Mutex<health::Health>,
 }
 
@@ -121,120 +121,120 @@ impl SharedPool {
         })
     }
 
-    fn folder(&self, vps: VpsId) -> PathBuf {
-        self.ceph.folder.join(vps.to_string())
+    fn folder(&self, server: ServerId) -> PathBuf {
+        self.ceph.folder.join(server.to_string())
     }
 
-    fn device(&self, vps: VpsId) -> Device<'_> {
-        Device { ceph: &self.ceph, image: format!("palisade-{vps}"), folder: self.folder(vps) }
+    fn device(&self, server: ServerId) -> Device<'_> {
+        Device { ceph: &self.ceph, image: format!("palisade-{server}"), folder: self.folder(server) }
     }
 
-    const fn claims(&self, vps: VpsId) -> Claims<'_> {
-        Claims { ceph: &self.ceph, vps }
+    const fn claims(&self, server: ServerId) -> Claims<'_> {
+        Claims { ceph: &self.ceph, server }
     }
 
-    fn lock(&self, vps: VpsId) -> Result<Guard<'_, VpsId>, Problem> {
-        self.locks.wait(vps, &CallContext::default())
+    fn lock(&self, server: ServerId) -> Result<Guard<'_, ServerId>, Problem> {
+        self.locks.wait(server, &CallContext::default())
     }
 
-    fn record(&self, vps: VpsId) -> Result<Option<Record>, Problem> {
-        records::read(&self.folder(vps).join(RECORD_FILE))
+    fn record(&self, server: ServerId) -> Result<Option<Record>, Problem> {
+        records::read(&self.folder(server).join(RECORD_FILE))
     }
 
-    fn save(&self, vps: VpsId, record: Record) -> Result<(), Problem> {
-        files::make_folder(&self.folder(vps))?;
-        records::write(&self.folder(vps).join(RECORD_FILE), &record)
+    fn save(&self, server: ServerId, record: Record) -> Result<(), Problem> {
+        files::make_folder(&self.folder(server))?;
+        records::write(&self.folder(server).join(RECORD_FILE), &record)
     }
 
     /// Whether a server's image is this host's.
-    pub fn has(&self, vps: VpsId) -> bool {
-        self.folder(vps).join(RECORD_FILE).exists()
+    pub fn has(&self, server: ServerId) -> bool {
+        self.folder(server).join(RECORD_FILE).exists()
     }
 
     /// The servers of which this host has anything.
-    pub(crate) fn servers(&self) -> Vec<VpsId> {
+    pub(crate) fn servers(&self) -> Vec<ServerId> {
         files::names(&self.ceph.folder)
             .unwrap_or_default()
             .iter()
-            .filter_map(|name| VpsId::parse(name))
+            .filter_map(|name| ServerId::parse(name))
             .collect()
     }
 
-    pub(crate) fn open_servers(&self) -> Vec<VpsId> {
+    pub(crate) fn open_servers(&self) -> Vec<ServerId> {
         held(&self.stores).keys().copied().collect()
     }
 
-    pub(crate) fn is_mounted(&self, vps: VpsId) -> bool {
-        self.device(vps).mounted().is_some()
+    pub(crate) fn is_mounted(&self, server: ServerId) -> bool {
+        self.device(server).mounted().is_some()
     }
 
     /// The store in a server's image. After a reboot this connects the image again, unless another
     /// host has claimed it.
-    pub fn store(&self, vps: VpsId) -> Result<Arc<dyn VolumeStore>, Problem> {
+    pub fn store(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         // Each call into a stalled file system would cost a thread until Ceph is back.
         if let Some(code) = held(&self.health).refusal {
             return Err(Problem::new(code, "Ceph takes no writes; see `palisade alerts`"));
         }
-        let open = held(&self.stores).get(&vps).cloned();
-        open.map_or_else(|| self.lock(vps).and_then(|_lock| self.connect(vps)), Ok)
+        let open = held(&self.stores).get(&server).cloned();
+        open.map_or_else(|| self.lock(server).and_then(|_lock| self.connect(server)), Ok)
     }
 
     /// Claims a server's images, and returns the clients that are fenced.
-    pub fn fence(&self, Fence { vps, epoch }: Fence) -> Result<Vec<String>, Problem> {
-        let (_lock, claims) = (self.lock(vps)?, self.claims(vps));
+    pub fn fence(&self, Fence { server, epoch }: Fence) -> Result<Vec<String>, Problem> {
+        let (_lock, claims) = (self.lock(server)?, self.claims(server));
         claims.fence_others(epoch, claims.claim(epoch)?)
     }
 
     /// Makes an image this host's, and connects it. A guest that runs is ended if another host may
     /// have written meanwhile. Without one, the image grows if it needs to.
     pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
-        let Attachment { fence: Fence { vps, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
-        let (_lock, claims, device) = (self.lock(vps)?, self.claims(vps), self.device(vps));
-        self.finish_removal(vps)?;
+        let Attachment { fence: Fence { server, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
+        let (_lock, claims, device) = (self.lock(server)?, self.claims(server), self.device(server));
+        self.finish_removal(server)?;
         let (bytes, stage) = (
             BASE_BYTES + 2 * disk_bytes.min(MAX_DISK_BYTES).next_multiple_of(1 << 30),
             if is_new { Stage::New } else { Stage::Used },
         );
-        let opened_in = self.record(vps)?.map_or(epoch, |old| old.opened_in);
+        let opened_in = self.record(server)?.map_or(epoch, |old| old.opened_in);
         let mut record = Record { epoch, opened_in, engine, bytes, is_restore_test, stage };
-        self.save(vps, record)?;
+        self.save(server, record)?;
         if device.mounted().is_some() {
             let entries = claims.claim(epoch)?;
             // This host's own fence removes the other's claim, and an idle mount notices no fence.
             let is_fenced = !claims.has_client(&entries, &device.image);
             if is_fenced || claims.is_taken(&entries, opened_in) || device.is_dead() {
-                guest.map_or(Ok(()), |end| end()).and_then(|()| self.disconnect(vps, Duration::ZERO))?;
+                guest.map_or(Ok(()), |end| end()).and_then(|()| self.disconnect(server, Duration::ZERO))?;
             } else if guest.is_none() {
                 let Capacity { total_bytes, free_bytes } = Capacity::of(&device.mount_point())?;
                 record.bytes = bytes.max(if free_bytes < total_bytes / 2 { 2 * total_bytes } else { 0 });
                 if total_bytes < record.bytes {
-                    self.save(vps, record).and_then(|()| self.disconnect(vps, FLUSH_TIMEOUT))?;
+                    self.save(server, record).and_then(|()| self.disconnect(server, FLUSH_TIMEOUT))?;
                 }
             }
             claims.fence_others(epoch, entries)?;
         }
-        self.connect(vps).map(drop)
+        self.connect(server).map(drop)
     }
 
     /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
     pub fn inherit(&self, wanted: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
-        let (vps, _lock) = (wanted.fence.vps, self.lock(wanted.fence.vps)?);
+        let (server, _lock) = (wanted.fence.server, self.lock(wanted.fence.server)?);
         if wanted.engine.is_none() && self.is_full() {
             return self.discard(wanted.fence).map(|()| None);
         }
-        let epoch = self.claims(vps).inherit(wanted.fence.epoch)?;
-        let kept = wanted.engine.zip(self.ceph.size(&self.device(vps).image)?);
+        let epoch = self.claims(server).inherit(wanted.fence.epoch)?;
+        let kept = wanted.engine.zip(self.ceph.size(&self.device(server).image)?);
         let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
         let stage = if kept.is_some() { Stage::Left } else { Stage::Removed };
-        self.save(vps, Record { epoch, opened_in: epoch, engine, bytes, is_restore_test: false, stage })?;
-        self.finish_removal(vps).and_then(|()| kept.map(|_| self.connect(vps)).transpose())
+        self.save(server, Record { epoch, opened_in: epoch, engine, bytes, is_restore_test: false, stage })?;
+        self.finish_removal(server).and_then(|()| kept.map(|_| self.connect(server)).transpose())
     }
 
     /// Removes a server's images without a write, which a full Ceph would hold back for ever.
-    fn discard(&self, Fence { vps, epoch }: Fence) -> Result<(), Problem> {
-        let claims = self.claims(vps);
-        claims.newest_up_to(&claims.read()?, epoch).and_then(|_| self.disconnect(vps, Duration::ZERO))?;
-        for image in [disk::name_of(vps), self.device(vps).image] {
+    fn discard(&self, Fence { server, epoch }: Fence) -> Result<(), Problem> {
+        let claims = self.claims(server);
+        claims.newest_up_to(&claims.read()?, epoch).and_then(|_| self.disconnect(server, Duration::ZERO))?;
+        for image in [disk::name_of(server), self.device(server).image] {
             // A client that was killed counts as a user of the image until it is fenced.
             let lockers = self.ceph.locks(&image)?.into_iter().map(|lock| lock.address);
             for client in self.ceph.watchers(&image)?.into_iter().chain(lockers) {
@@ -242,24 +242,24 @@ impl SharedPool {
             }
             self.ceph.remove_with(&image, &["--rbd_blocklist_on_break_lock=false"])?;
         }
-        claims.remove().and_then(|()| files::remove(&self.folder(vps)))
+        claims.remove().and_then(|()| files::remove(&self.folder(server)))
     }
 
     /// The caller holds the lock.
-    fn connect(&self, vps: VpsId) -> Result<Arc<dyn VolumeStore>, Problem> {
+    fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         let (device, record) =
-            (self.device(vps), self.record(vps)?.filter(|own| own.stage != Stage::Removed));
+            (self.device(server), self.record(server)?.filter(|own| own.stage != Stage::Removed));
         let mut record =
-            record.ok_or_else(|| failed(format!("the image of {vps} is not attached to this host")))?;
+            record.ok_or_else(|| failed(format!("the image of {server} is not attached to this host")))?;
         if device.mounted().is_none() {
             record.opened_in = record.epoch;
-            self.disconnect(vps, Duration::ZERO).and_then(|()| self.save(vps, record))?;
-            self.mount(vps, record).inspect_err(|_| drop(device.close(Duration::from_secs(10))))?;
+            self.disconnect(server, Duration::ZERO).and_then(|()| self.save(server, record))?;
+            self.mount(server, record).inspect_err(|_| drop(device.close(Duration::from_secs(10))))?;
         }
         if record.stage == Stage::New {
-            self.save(vps, Record { stage: Stage::Used, ..record })?;
+            self.save(server, Record { stage: Stage::Used, ..record })?;
         }
-        if let Some(open) = held(&self.stores).get(&vps) {
+        if let Some(open) = held(&self.stores).get(&server) {
             return Ok(Arc::clone(open));
         }
         // The quotas in an image are Palisade's, whichever host has switched them on.
@@ -271,14 +271,14 @@ impl SharedPool {
         };
         // The sweep at the service's start meets no image, since none is open by then.
         if let Err(problem) = store.sweep() {
-            tracing::warn!(%vps, %problem, "cannot sweep an image");
+            tracing::warn!("vps" = %server, %problem, "cannot sweep an image");
         }
-        held(&self.stores).insert(vps, Arc::clone(&store));
+        held(&self.stores).insert(server, Arc::clone(&store));
         Ok(store)
     }
 
-    fn mount(&self, vps: VpsId, Record { epoch, bytes, stage, .. }: Record) -> Result<(), Problem> {
-        let (claims, device) = (self.claims(vps), self.device(vps));
+    fn mount(&self, server: ServerId, Record { epoch, bytes, stage, .. }: Record) -> Result<(), Problem> {
+        let (claims, device) = (self.claims(server), self.device(server));
         let (image, size) = (&device.image, self.ceph.size(&device.image)?);
         if size.is_none() && stage != Stage::New {
             return Err(failed(format!("Ceph's pool {} has no image {image}", self.ceph.access.pool)));
@@ -292,84 +292,84 @@ impl SharedPool {
         device.mount(&claims.admit(image, epoch, || device.map())?, stage == Stage::New)
     }
 
-    fn disconnect(&self, vps: VpsId, timeout: Duration) -> Result<(), Problem> {
-        held(&self.stores).remove(&vps);
-        self.device(vps).close(timeout)
+    fn disconnect(&self, server: ServerId, timeout: Duration) -> Result<(), Problem> {
+        held(&self.stores).remove(&server);
+        self.device(server).close(timeout)
     }
 
     /// Disconnects all images, which stay this host's. Call it before the network goes down.
     pub(super) fn disconnect_all(&self) -> Result<(), Problem> {
         let all = self.servers();
         let timeout = if all.is_empty() || self.probe().is_ok() { FLUSH_TIMEOUT } else { Duration::ZERO };
-        Vec::from_iter(all.into_iter().map(|vps| self.disconnect(vps, timeout))).into_iter().collect()
+        Vec::from_iter(all.into_iter().map(|server| self.disconnect(server, timeout))).into_iter().collect()
     }
 
     /// Ends a guest whose image can never write again. Its next start connects the image again.
-    pub(crate) fn drop_if_dead(&self, vps: VpsId, end: EndGuest<'_>) -> Result<(), Problem> {
-        let dead = self.locks.try_acquire(vps).filter(|_| self.device(vps).is_dead());
-        dead.map_or(Ok(()), |_lock| end().and_then(|()| self.disconnect(vps, Duration::ZERO)))
+    pub(crate) fn drop_if_dead(&self, server: ServerId, end: EndGuest<'_>) -> Result<(), Problem> {
+        let dead = self.locks.try_acquire(server).filter(|_| self.device(server).is_dead());
+        dead.map_or(Ok(()), |_lock| end().and_then(|()| self.disconnect(server, Duration::ZERO)))
     }
 
     /// Gives up what a full Ceph has not taken, as a power cut would. Returns whether it has.
-    pub(crate) fn drop_if_full(&self, vps: VpsId) -> bool {
-        self.is_full() && self.lock(vps).and_then(|_lock| self.disconnect(vps, Duration::ZERO)).is_ok()
+    pub(crate) fn drop_if_full(&self, server: ServerId) -> bool {
+        self.is_full() && self.lock(server).and_then(|_lock| self.disconnect(server, Duration::ZERO)).is_ok()
     }
 
-    pub(crate) fn flush(&self, vps: VpsId) -> Result<(), Problem> {
-        self.device(vps).flush()
+    pub(crate) fn flush(&self, server: ServerId) -> Result<(), Problem> {
+        self.device(server).flush()
     }
 
     /// Gives up the image of a server that does not run. Its data stays.
-    pub fn detach(&self, vps: VpsId) -> Result<(), Problem> {
-        let _lock = self.lock(vps)?;
-        self.release(vps).and_then(|()| files::remove(&self.folder(vps)))
+    pub fn detach(&self, server: ServerId) -> Result<(), Problem> {
+        let _lock = self.lock(server)?;
+        self.release(server).and_then(|()| files::remove(&self.folder(server)))
     }
 
-    fn release(&self, vps: VpsId) -> Result<(), Problem> {
-        let (claims, opened_in) = (self.claims(vps), self.record(vps)?.map(|own| own.opened_in));
+    fn release(&self, server: ServerId) -> Result<(), Problem> {
+        let (claims, opened_in) = (self.claims(server), self.record(server)?.map(|own| own.opened_in));
         let is_taken = claims.is_taken(&claims.read()?, opened_in.unwrap_or_default());
-        self.disconnect(vps, if is_taken { Duration::ZERO } else { FLUSH_TIMEOUT })?;
-        [self.device(vps).image, disk::name_of(vps)].iter().try_for_each(|image| claims.forget_own(image))?;
+        self.disconnect(server, if is_taken { Duration::ZERO } else { FLUSH_TIMEOUT })?;
+        [self.device(server).image, disk::name_of(server)].iter().try_for_each(|image| claims.forget_own(image))?;
         claims.release()
     }
 
     /// Removes an image that has neither the server's volume nor a snapshot of it, if the server
     /// has left the pool now or before.
-    pub fn remove_if_empty(&self, vps: VpsId, has_left: bool) -> Result<(), Problem> {
-        let _lock = self.lock(vps)?;
+    pub fn remove_if_empty(&self, server: ServerId, has_left: bool) -> Result<(), Problem> {
+        let _lock = self.lock(server)?;
         if let Some(record) = self
-            .record(vps)?
+            .record(server)?
             .filter(|own| own.stage == Stage::Left || (has_left && own.stage != Stage::Removed))
         {
-            let store = self.ceph.size(&self.device(vps).image)?.map(|_| self.connect(vps)).transpose()?;
-            let has_data = store.map(|own| own.servers()).transpose()?.is_some_and(|all| all.contains(&vps));
+            let store = self.ceph.size(&self.device(server).image)?.map(|_| self.connect(server)).transpose()?;
+            let has_data = store.map(|own| own.servers()).transpose()?.is_some_and(|all| all.contains(&server));
             let stage = if has_data { Stage::Left } else { Stage::Removed };
-            self.save(vps, Record { stage, ..self.record(vps)?.unwrap_or(record) })?;
+            self.save(server, Record { stage, ..self.record(server)?.unwrap_or(record) })?;
         }
-        self.finish_removal(vps)
+        self.finish_removal(server)
     }
 
-    fn finish_removal(&self, vps: VpsId) -> Result<(), Problem> {
-        let Some(record) = self.record(vps)?.filter(|own| own.stage == Stage::Removed) else { return Ok(()) };
-        let claims = self.claims(vps);
-        self.release(vps)?;
+    fn finish_removal(&self, server: ServerId) -> Result<(), Problem> {
+        let Some(record) = self.record(server)?.filter(|own| own.stage == Stage::Removed) else { return Ok(()) };
+        let claims = self.claims(server);
+        self.release(server)?;
         if !claims.is_taken(&claims.read()?, record.opened_in) {
-            [disk::name_of(vps), self.device(vps).image]
+            [disk::name_of(server), self.device(server).image]
                 .iter()
                 .try_for_each(|image| self.ceph.remove(image))?;
             claims.remove()?;
         }
-        files::remove(&self.folder(vps))
+        files::remove(&self.folder(server))
     }
 
     /// The folder from which a machine runs that has arrived live.
-    pub(crate) fn arrival_folder(&self, vps: VpsId) -> PathBuf {
-        self.folder(vps).join(disk::ARRIVED)
+    pub(crate) fn arrival_folder(&self, server: ServerId) -> PathBuf {
+        self.folder(server).join(disk::ARRIVED)
     }
 
     /// Makes that folder empty.
     pub(crate) fn begin_arrival(&self, fence: Fence) -> Result<PathBuf, Problem> {
-        let folder = self.arrival_folder(fence.vps);
+        let folder = self.arrival_folder(fence.server);
         files::remove(&folder).and_then(|()| files::make_folder(&folder))?;
         records::write(&folder.with_extension("json"), &fence.epoch).map(|()| folder)
     }

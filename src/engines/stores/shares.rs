@@ -7,7 +7,7 @@
 
 use std::cmp::Reverse;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::Capacity;
 
@@ -21,7 +21,7 @@ const MIN_CHANGE_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quota {
     /// The volume's virtual server.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// The bytes that count against the limit.
     pub used_bytes: u64,
     /// Of those, the bytes that may not be on the disk yet, and so may still count as free in the
@@ -58,7 +58,7 @@ impl Claim {
 }
 
 /// The quotas that must change, each with its new limit. No limit is below the volume's use.
-pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
+pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
     let margin = (pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64).max(MIN_MARGIN_BYTES);
     let change = |(claim, headroom): (&Claim, u64)| {
         // `headrooms` holds an eighth back, which covers this tolerance.
@@ -68,7 +68,7 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
             false => present <= claim.wanted() && present.abs_diff(headroom) <= tolerance,
         };
         let stays = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
-        (!stays).then_some((claim.quota.vps, claim.quota.used_bytes.saturating_add(headroom)))
+        (!stays).then_some((claim.quota.server, claim.quota.used_bytes.saturating_add(headroom)))
     };
     claims.iter().zip(headrooms(pool, claims, margin)).filter_map(change).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::inbox::{Inbox, Key, key_of, name_of};
 use super::{Capacity, Content, manifests};
@@ -29,12 +29,12 @@ pub(super) struct Tree {
     remove: Remove,
 }
 
-pub(super) fn no_volume(vps: VpsId) -> Problem {
-    Problem::new(ProblemCode::Missing, format!("the pool has no volume of virtual server {vps}"))
+pub(super) fn no_volume(server: ServerId) -> Problem {
+    Problem::new(ProblemCode::Missing, format!("the pool has no volume of virtual server {server}"))
 }
 
-pub(super) fn volume_exists_error(vps: VpsId) -> Problem {
-    Problem::new(ProblemCode::Invalid, format!("the pool has a volume of virtual server {vps} already"))
+pub(super) fn volume_exists_error(server: ServerId) -> Problem {
+    Problem::new(ProblemCode::Invalid, format!("the pool has a volume of virtual server {server} already"))
 }
 
 pub(crate) fn no_snapshot(point: RecoveryPointId) -> Problem {
@@ -53,7 +53,7 @@ fn is_dropped(name: &str) -> bool {
 /// Whether an entry of one of the [`FOLDERS`] is only what an interrupted call has left.
 fn is_leftover(folder: &str, name: &str) -> bool {
     match folder {
-        "drafts" => VpsId::parse(name).is_some(),
+        "drafts" => ServerId::parse(name).is_some(),
         "incoming" => key_of(name).is_some(),
         "points" => is_dropped(name),
         _ => false,
@@ -77,40 +77,40 @@ impl Tree {
         Capacity::of(&self.home)?.within_disk(&self.records)
     }
 
-    pub(super) fn volume(&self, vps: VpsId) -> Option<PathBuf> {
-        Some(self.volume_path(vps)).filter(|path| path.exists())
+    pub(super) fn volume(&self, server: ServerId) -> Option<PathBuf> {
+        Some(self.volume_path(server)).filter(|path| path.exists())
     }
 
-    pub(super) fn draft(&self, vps: VpsId) -> PathBuf {
-        self.home.join("drafts").join(vps.to_string())
+    pub(super) fn draft(&self, server: ServerId) -> PathBuf {
+        self.home.join("drafts").join(server.to_string())
     }
 
     /// Removes an earlier draft, and returns the path for a new one. Fails if a volume exists.
-    pub(super) fn clear_draft(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        if self.volume(vps).is_some() {
-            return Err(volume_exists_error(vps));
+    pub(super) fn clear_draft(&self, server: ServerId) -> Result<PathBuf, Problem> {
+        if self.volume(server).is_some() {
+            return Err(volume_exists_error(server));
         }
-        (self.remove)(&self.draft(vps))?;
-        Ok(self.draft(vps))
+        (self.remove)(&self.draft(server))?;
+        Ok(self.draft(server))
     }
 
-    pub(super) fn finish(&self, vps: VpsId, sync: Remove) -> Result<PathBuf, Problem> {
-        if self.volume(vps).is_none() {
-            let draft = Some(self.draft(vps)).filter(|path| path.exists()).ok_or_else(|| no_volume(vps))?;
+    pub(super) fn finish(&self, server: ServerId, sync: Remove) -> Result<PathBuf, Problem> {
+        if self.volume(server).is_none() {
+            let draft = Some(self.draft(server)).filter(|path| path.exists()).ok_or_else(|| no_volume(server))?;
             sync(&draft)?;
-            files::rename(&draft, &self.volume_path(vps))?;
+            files::rename(&draft, &self.volume_path(server))?;
         }
-        Ok(self.volume_path(vps))
+        Ok(self.volume_path(server))
     }
 
     /// Removes volume and draft. The volume is renamed to a draft first, so that a half-removed one
     /// never counts as a volume.
-    pub(super) fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        (self.remove)(&self.draft(vps))?;
-        if let Some(volume) = self.volume(vps) {
-            files::rename(&volume, &self.draft(vps))?;
+    pub(super) fn wipe(&self, server: ServerId) -> Result<(), Problem> {
+        (self.remove)(&self.draft(server))?;
+        if let Some(volume) = self.volume(server) {
+            files::rename(&volume, &self.draft(server))?;
         }
-        (self.remove)(&self.draft(vps))
+        (self.remove)(&self.draft(server))
     }
 
     pub(super) fn point(&self, key: Key) -> PathBuf {
@@ -121,16 +121,16 @@ impl Tree {
         Some(self.point(key)).filter(|path| path.exists()).ok_or_else(|| no_snapshot(key.1))
     }
 
-    pub(super) fn points(&self, vps: VpsId) -> Result<Vec<RecoveryPointId>, Problem> {
+    pub(super) fn points(&self, server: ServerId) -> Result<Vec<RecoveryPointId>, Problem> {
         let names = files::names(&self.home.join("points"))?;
         let keys = names.iter().filter_map(|name| key_of(name));
-        Ok(keys.filter(|key| key.0 == vps).map(|key| key.1).collect())
+        Ok(keys.filter(|key| key.0 == server).map(|key| key.1).collect())
     }
 
-    pub(super) fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+    pub(super) fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
         let [volumes, points] = ["volumes", "points"].map(|folder| files::names(&self.home.join(folder)));
         let with_points = points?.into_iter().filter_map(|name| Some(key_of(&name)?.0));
-        Ok(volumes?.iter().filter_map(|name| VpsId::parse(name)).chain(with_points).collect())
+        Ok(volumes?.iter().filter_map(|name| ServerId::parse(name)).chain(with_points).collect())
     }
 
     /// Calls `fill` with an unused path, and then removes what it has left there. The caller holds
@@ -180,9 +180,9 @@ impl Tree {
 
     pub(super) fn first_content(&self) -> Result<Option<Content>, Problem> {
         let names = |folder| files::names(&self.home.join(folder));
-        let volume = names("volumes")?.iter().find_map(|name| VpsId::parse(name)).map(Content::Volume);
+        let volume = names("volumes")?.iter().find_map(|name| ServerId::parse(name)).map(Content::Volume);
         let point = names("points")?.iter().find_map(|name| key_of(name));
-        let mut found = volume.or(point.map(|(vps, point)| Content::Snapshot(vps, point)));
+        let mut found = volume.or(point.map(|(server, point)| Content::Snapshot(server, point)));
         for folder in FOLDERS {
             found =
                 found.or(Content::foreign_content_in(&self.home.join(folder), |name| is_leftover(folder, name))?);
@@ -203,8 +203,8 @@ impl Tree {
         self.inbox.clear()
     }
 
-    fn volume_path(&self, vps: VpsId) -> PathBuf {
-        self.home.join("volumes").join(vps.to_string())
+    fn volume_path(&self, server: ServerId) -> PathBuf {
+        self.home.join("volumes").join(server.to_string())
     }
 
     fn remove_or_leave(&self, path: &Path) {

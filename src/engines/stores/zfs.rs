@@ -24,7 +24,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 pub(super) use self::adoption::{import, move_mount_points};
@@ -67,13 +67,13 @@ pub(super) struct Zfs {
     mounts: PathBuf,
     inbox: Inbox,
     /// Held while datasets of a virtual server are looked up and changed.
-    changing: Locks<VpsId>,
+    changing: Locks<ServerId>,
     /// Held while a stream arrives, and by every call that would move or destroy its target
     /// dataset.
-    receiving: Locks<VpsId>,
+    receiving: Locks<ServerId>,
     /// One entry for each outgoing stream. Destroying or moving its snapshots would fail on
     /// OpenZFS, and wait for its end on zfs-fuse.
-    sending: Mutex<Vec<VpsId>>,
+    sending: Mutex<Vec<ServerId>>,
     /// The warnings already logged since the last sweep, so that none is repeated.
     warned: Mutex<BTreeSet<String>>,
 }
@@ -84,7 +84,7 @@ enum Origin {
     /// The draft is a clone of this snapshot of the same server.
     OwnSnapshot(RecoveryPointId),
     /// The draft is a copy of this snapshot of another server.
-    CopyOf((VpsId, RecoveryPointId)),
+    CopyOf((ServerId, RecoveryPointId)),
     /// The draft is a clone of the image's snapshot with this full name.
     Image(String),
 }
@@ -141,24 +141,24 @@ impl Zfs {
         })
     }
 
-    fn sending(&self) -> MutexGuard<'_, Vec<VpsId>> {
+    fn sending(&self) -> MutexGuard<'_, Vec<ServerId>> {
         held(&self.sending)
     }
 
-    fn is_sending(&self, vps: VpsId) -> bool {
-        self.sending().contains(&vps)
+    fn is_sending(&self, server: ServerId) -> bool {
+        self.sending().contains(&server)
     }
 
-    fn parent(&self, vps: VpsId) -> String {
-        format!("{}/{vps}", self.root)
+    fn parent(&self, server: ServerId) -> String {
+        format!("{}/{server}", self.root)
     }
 
-    fn folder(&self, vps: VpsId) -> PathBuf {
-        self.mounts.join(vps.to_string())
+    fn folder(&self, server: ServerId) -> PathBuf {
+        self.mounts.join(server.to_string())
     }
 
-    fn read_datasets(&self, vps: VpsId) -> Result<ServerDatasets, Problem> {
-        let parent = self.parent(vps);
+    fn read_datasets(&self, server: ServerId) -> Result<ServerDatasets, Problem> {
+        let parent = self.parent(server);
         let table = if_exists(zfs(&["get", "-Hpr", "-o", "name,property,value", PROPERTIES, &parent]))?;
         Ok(table.map(|table| ServerDatasets::parse(&parent, &table)).unwrap_or_default())
     }
@@ -166,27 +166,27 @@ impl Zfs {
     /// Calls `change` with the datasets of a virtual server, which no other call changes meanwhile.
     fn with_datasets<T>(
         &self,
-        vps: VpsId,
+        server: ServerId,
         change: impl FnOnce(&ServerDatasets) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let _guard = self.changing.wait(vps, &CallContext::default())?;
-        change(&self.read_datasets(vps)?)
+        let _guard = self.changing.wait(server, &CallContext::default())?;
+        change(&self.read_datasets(server)?)
     }
 
     /// A name for a new dataset of the server. Creates the parent dataset, unmounted, if needed.
-    fn new_dataset_name(&self, vps: VpsId, family: &ServerDatasets) -> Result<String, Problem> {
+    fn new_dataset_name(&self, server: ServerId, family: &ServerDatasets) -> Result<String, Problem> {
         if family.parent.is_none() {
-            zfs(&["create", "-o", "mountpoint=none", &self.parent(vps)])?;
+            zfs(&["create", "-o", "mountpoint=none", &self.parent(server)])?;
         }
-        Ok(format!("{}/{:08x}", self.parent(vps), u128::from_be_bytes(files::random()?) as u32))
+        Ok(format!("{}/{:08x}", self.parent(server), u128::from_be_bytes(files::random()?) as u32))
     }
 
     /// Turns the draft and the volume into datasets that only hold snapshots, and frees the data
     /// that is in no snapshot.
-    fn retire_draft_and_volume(&self, vps: VpsId, family: &ServerDatasets) -> Result<(), Problem> {
+    fn retire_draft_and_volume(&self, server: ServerId, family: &ServerDatasets) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
-            cleanup::unmount(&line.name, &self.folder(vps))?;
+            cleanup::unmount(&line.name, &self.folder(server))?;
             // The limit would also refuse the rollback, and streams that arrive in this dataset.
             zfs(&["set", "refquota=none", &line.name])?;
             // Another program's later bookmark prevents the rollback. The data is then freed when
@@ -194,7 +194,7 @@ impl Zfs {
             if let Some(Err(problem)) =
                 family.last_snapshot_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
             {
-                self.warn(vps, problem.detail);
+                self.warn(server, problem.detail);
             }
             zfs(&["inherit", ROLE, &line.name])?;
         }
@@ -203,24 +203,24 @@ impl Zfs {
 
     /// Mounts the volume after a rename of a snapshot has left it unmounted. Returns `problem` if
     /// the rename itself failed.
-    fn mount_again(&self, vps: VpsId, point: RecoveryPointId, problem: Problem) -> Result<(), Problem> {
-        let family = self.read_datasets(vps)?;
+    fn mount_again(&self, server: ServerId, point: RecoveryPointId, problem: Problem) -> Result<(), Problem> {
+        let family = self.read_datasets(server)?;
         if family.find_point(point).is_some() {
             return Err(problem);
         }
         let Some(line) = family.lines.iter().find(|line| line.is_writable()) else { return Ok(()) };
         for _ in 1..MAX_TRIES {
-            if mount(&line.name, &self.folder(vps)).is_ok() {
+            if mount(&line.name, &self.folder(server)).is_ok() {
                 return Ok(());
             }
             std::thread::sleep(BUSY_RETRY_DELAY);
         }
-        mount(&line.name, &self.folder(vps))
+        mount(&line.name, &self.folder(server))
     }
 
     /// The arguments of `zfs send` that name the snapshots.
     fn names_of(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
-        self.with_datasets(header.vps, |family| {
+        self.with_datasets(header.server, |family| {
             let name = |point| {
                 family.find_point(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point))
             };
@@ -239,17 +239,17 @@ impl Zfs {
         family: &ServerDatasets,
         refused: Option<&str>,
     ) -> Result<String, Problem> {
-        let Some(base) = header.base else { return self.new_dataset_name(header.vps, family) };
+        let Some(base) = header.base else { return self.new_dataset_name(header.server, family) };
         let mark = family.find_point(base.point).ok_or_else(|| no_snapshot(base.point))?;
         if family.can_receive_after(mark) && refused != Some(&mark.line) {
             return Ok(mark.line.clone());
         }
-        if self.is_sending(header.vps) {
+        if self.is_sending(header.server) {
             let detail =
                 "the target is sending a recovery point of the same server; try again when it is done";
             return Err(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        let line = self.new_dataset_name(header.vps, family)?;
+        let line = self.new_dataset_name(header.server, family)?;
         zfs(&["clone", &mark.name, &line])?;
         zfs(&["promote", &line])?;
         Ok(line)
@@ -264,9 +264,9 @@ impl Zfs {
     ) -> Result<String, Problem> {
         let (mut start, mut tries, mut refused) = (Vec::new(), 0, None);
         loop {
-            self.clean_up_locked(header.vps);
+            self.clean_up_locked(header.server);
             let (mut can_repeat, mut offered) = (true, None);
-            let line = self.with_datasets(header.vps, |family| {
+            let line = self.with_datasets(header.server, |family| {
                 self.receiving_dataset(header, family, refused.as_deref())
             });
             let result = line.and_then(|line| {
@@ -314,7 +314,7 @@ impl Zfs {
         let line = self.feed_zfs_receive(header, input, context)?;
         let part = partial_snapshot_name(&line, header);
         input.approve()?;
-        self.with_datasets(header.vps, |_| {
+        self.with_datasets(header.server, |_| {
             zfs(&["rename", &part, &format!("{line}@{}", header.snapshot.point)]).map(drop)
         })
     }
@@ -322,16 +322,16 @@ impl Zfs {
     /// Copies a snapshot of another virtual server into a new dataset, and returns its name.
     fn copy(
         &self,
-        vps: VpsId,
-        (of, point): (VpsId, RecoveryPointId),
+        server: ServerId,
+        (of, point): (ServerId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<String, Problem> {
         let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
         let header =
-            StreamHeader { vps: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+            StreamHeader { server: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
         let total = self.estimate(&header, context)?;
         self.capacity()?.admit("a copy of the recovery point", total)?;
-        let line = self.with_datasets(vps, |family| self.new_dataset_name(vps, family))?;
+        let line = self.with_datasets(server, |family| self.new_dataset_name(server, family))?;
         program::write_to(
             "zfs receive",
             command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
@@ -349,34 +349,34 @@ impl Zfs {
         Ok(line)
     }
 
-    fn replace_draft(&self, vps: VpsId, origin: Origin, context: &CallContext) -> Result<PathBuf, Problem> {
-        self.with_datasets(vps, |family| match family.dataset_with_role(Role::Volume) {
-            Some(_) => Err(volume_exists_error(vps)),
-            None => self.retire_draft_and_volume(vps, family),
+    fn replace_draft(&self, server: ServerId, origin: Origin, context: &CallContext) -> Result<PathBuf, Problem> {
+        self.with_datasets(server, |family| match family.dataset_with_role(Role::Volume) {
+            Some(_) => Err(volume_exists_error(server)),
+            None => self.retire_draft_and_volume(server, family),
         })?;
-        let result = self.create_draft_dataset(vps, origin, context);
-        self.clean_up(vps);
-        result.map(|()| self.folder(vps))
+        let result = self.create_draft_dataset(server, origin, context);
+        self.clean_up(server);
+        result.map(|()| self.folder(server))
     }
 
-    fn create_draft_dataset(&self, vps: VpsId, origin: Origin, context: &CallContext) -> Result<(), Problem> {
+    fn create_draft_dataset(&self, server: ServerId, origin: Origin, context: &CallContext) -> Result<(), Problem> {
         let (role, mountpoint) =
-            (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(vps).display()));
+            (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(server).display()));
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
         let options = properties.map(|property| ["-o", property]);
         if let Origin::CopyOf(key) = origin {
-            let _guard = self.receiving.wait(vps, context)?;
-            let line = self.copy(vps, key, context)?;
+            let _guard = self.receiving.wait(server, context)?;
+            let line = self.copy(server, key, context)?;
             for property in properties {
                 zfs(&["set", property, &line])?;
             }
-            return mount(&line, &self.folder(vps));
+            return mount(&line, &self.folder(server));
         }
         // An empty draft gets a limit, since `statfs` there does not show the size of the pool.
         let pool = matches!(origin, Origin::Empty).then(|| self.capacity()).transpose()?;
         pool.map_or(Ok(()), |pool| pool.admit("a new volume", MIN_DRAFT_BYTES))?;
         let limit = pool.map(|pool| format!("refquota={}", pool.spare_bytes()));
-        self.with_datasets(vps, |family| {
+        self.with_datasets(server, |family| {
             let origin = match &origin {
                 Origin::OwnSnapshot(point) => {
                     Some(&family.find_point(*point).ok_or_else(|| no_snapshot(*point))?.name)
@@ -384,13 +384,13 @@ impl Zfs {
                 Origin::Image(name) => Some(name),
                 Origin::Empty | Origin::CopyOf(_) => None,
             };
-            let line = self.new_dataset_name(vps, family)?;
+            let line = self.new_dataset_name(server, family)?;
             let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
             make.extend(options.as_flattened());
             make.extend(limit.iter().flat_map(|limit| ["-o", limit.as_str()]));
             make.extend(origin.map(String::as_str).into_iter().chain([line.as_str()]));
             call("zfs", &make, context)?;
-            mount(&line, &self.folder(vps))
+            mount(&line, &self.folder(server))
         })
     }
 }
@@ -404,14 +404,14 @@ impl VolumeStore for Zfs {
         self.records.join("mount")
     }
 
-    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+    fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
         let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
         let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
-        Ok(children.filter_map(VpsId::parse).collect())
+        Ok(children.filter_map(ServerId::parse).collect())
     }
 
-    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
-        let [seconds] = numeric_properties(&self.snapshot_name((vps, point))?, ["creation"])?;
+    fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
+        let [seconds] = numeric_properties(&self.snapshot_name((server, point))?, ["creation"])?;
         Ok(files::from_unix_seconds(seconds))
     }
 
@@ -420,96 +420,96 @@ impl VolumeStore for Zfs {
         Capacity { total_bytes: used + free_bytes, free_bytes }.within_disk(&self.records)
     }
 
-    fn quotas(&self, servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
+    fn quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
         self.read_quotas(servers)
     }
 
-    fn set_quota(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
-        self.set_refquota(vps, bytes)
+    fn set_quota(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
+        self.set_refquota(server, bytes)
     }
 
-    fn volume(&self, vps: VpsId) -> Result<Option<PathBuf>, Problem> {
-        self.with_datasets(vps, |family| {
+    fn volume(&self, server: ServerId) -> Result<Option<PathBuf>, Problem> {
+        self.with_datasets(server, |family| {
             let Some(line) = family.dataset_with_role(Role::Volume) else { return Ok(None) };
-            mount(&line.name, &self.folder(vps)).map(|()| Some(self.folder(vps)))
+            mount(&line.name, &self.folder(server)).map(|()| Some(self.folder(server)))
         })
     }
 
     fn draft(
         &self,
-        vps: VpsId,
-        from: Option<(VpsId, RecoveryPointId)>,
+        server: ServerId,
+        from: Option<(ServerId, RecoveryPointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let origin = match from {
             None => Origin::Empty,
-            Some((of, point)) if of == vps => Origin::OwnSnapshot(point),
+            Some((of, point)) if of == server => Origin::OwnSnapshot(point),
             Some(key) => Origin::CopyOf(key),
         };
-        self.replace_draft(vps, origin, context)
+        self.replace_draft(server, origin, context)
     }
 
     fn draft_from_image(
         &self,
-        vps: VpsId,
-        image: (VpsId, RecoveryPointId),
+        server: ServerId,
+        image: (ServerId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
-        self.replace_draft(vps, Origin::Image(self.snapshot_name(image)?), context)
+        self.replace_draft(server, Origin::Image(self.snapshot_name(image)?), context)
     }
 
-    fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
-        self.with_datasets(vps, |family| {
+    fn finish(&self, server: ServerId) -> Result<PathBuf, Problem> {
+        self.with_datasets(server, |family| {
             let line = family
                 .dataset_with_role(Role::Volume)
                 .or(family.dataset_with_role(Role::Draft))
-                .ok_or_else(|| no_volume(vps))?;
+                .ok_or_else(|| no_volume(server))?;
             // ZFS writes in order: when the property is on the disk, so are the files.
             zfs(&["set", &format!("{ROLE}=volume"), &line.name])?;
-            mount(&line.name, &self.folder(vps)).map(|()| self.folder(vps))
+            mount(&line.name, &self.folder(server)).map(|()| self.folder(server))
         })
     }
 
-    fn wipe(&self, vps: VpsId) -> Result<(), Problem> {
-        self.with_datasets(vps, |family| self.retire_draft_and_volume(vps, family))?;
-        self.clean_up(vps);
+    fn wipe(&self, server: ServerId) -> Result<(), Problem> {
+        self.with_datasets(server, |family| self.retire_draft_and_volume(server, family))?;
+        self.clean_up(server);
         Ok(())
     }
 
     fn snapshot(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         _: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        self.snapshot_paused(vps, point, &|instant| instant(), context)
+        self.snapshot_paused(server, point, &|instant| instant(), context)
     }
 
     fn snapshot_paused(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.inbox().reserve(vps, point, context)?;
-        self.with_datasets(vps, |family| {
+        let _guard = self.inbox().reserve(server, point, context)?;
+        self.with_datasets(server, |family| {
             if family.find_point(point).is_some() {
                 return Ok(());
             }
-            let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(vps))?;
+            let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(server))?;
             pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], context).map(drop))
         })
     }
 
-    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
-        self.read_through_clone(vps, point, read)
+    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+        self.read_through_clone(server, point, read)
     }
 
-    fn size(&self, vps: VpsId, _: &CallContext) -> Result<VolumeSize, Problem> {
-        let family = self.read_datasets(vps)?;
-        let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(vps))?;
+    fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
+        let family = self.read_datasets(server)?;
+        let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(server))?;
         let ([referenced], free) =
             (numeric_properties(&line.name, ["referenced"])?, self.capacity()?.free_bytes);
         // Only OpenZFS knows what was written since the last snapshot.
@@ -523,28 +523,28 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
-        self.with_datasets(vps, |family| Ok(family.marks.iter().filter_map(ZfsSnapshot::snapshot).collect()))
+    fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
+        self.with_datasets(server, |family| Ok(family.marks.iter().filter_map(ZfsSnapshot::snapshot).collect()))
     }
 
     /// A base must be an earlier snapshot of the same dataset. So a clone is promoted first, which
     /// moves its origin's snapshots into it.
-    fn bases(&self, vps: VpsId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
+    fn bases(&self, server: ServerId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &ServerDatasets| {
             let line = family.find_point(point).and_then(|mark| family.dataset_of(mark));
-            let is_own = |origin: &str| self.owner_of(origin) == Some(vps);
+            let is_own = |origin: &str| self.owner_of(origin) == Some(server);
             let clone =
-                line.filter(|line| line.origin.as_deref().is_some_and(is_own) && !self.is_sending(vps));
+                line.filter(|line| line.origin.as_deref().is_some_and(is_own) && !self.is_sending(server));
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
-        if let Some(_guard) = self.receiving.try_acquire(vps) {
+        if let Some(_guard) = self.receiving.try_acquire(server) {
             for _ in 0..MAX_CLEANUP_STEPS {
-                if !self.with_datasets(vps, promote)? {
+                if !self.with_datasets(server, promote)? {
                     break;
                 }
             }
         }
-        self.with_datasets(vps, |family| {
+        self.with_datasets(server, |family| {
             let own = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
             let earlier = family.marks.iter().rev().skip_while(|mark| mark.name != own.name).skip(1);
             Ok(earlier.filter(|mark| mark.line == own.line).filter_map(ZfsSnapshot::snapshot).collect())
@@ -560,23 +560,23 @@ impl VolumeStore for Zfs {
             return Ok(size);
         }
         // zfs-fuse has no dry run, so use the growth since the base, which is a lower bound.
-        self.with_datasets(header.vps, |family| {
+        self.with_datasets(header.server, |family| {
             let size = |of: Snapshot| family.find_point(of.point).map_or(0, |mark| mark.referenced_bytes);
             Ok(size(header.snapshot).saturating_sub(header.base.map_or(0, size)))
         })
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
-        self.sending().push(header.vps);
+        self.sending().push(header.server);
         let result = self
             .names_of(header)
             .and_then(|names| program::copy_output(command("zfs").arg("send").args(names), out, context));
         let mut sending = self.sending();
-        if let Some(index) = sending.iter().position(|vps| *vps == header.vps) {
+        if let Some(index) = sending.iter().position(|server| *server == header.server) {
             sending.swap_remove(index);
         }
         drop(sending);
-        self.clean_up(header.vps);
+        self.clean_up(header.server);
         result
     }
 
@@ -586,35 +586,35 @@ impl VolumeStore for Zfs {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.receiving.wait(header.vps, context)?;
+        let _guard = self.receiving.wait(header.server, context)?;
         let result = self.receive_locked(header, input, context);
-        self.clean_up_locked(header.vps);
+        self.clean_up_locked(header.server);
         result
     }
 
-    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.with_datasets(vps, |family| {
+    fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+        self.with_datasets(server, |family| {
             let Some(mark) = family.find_point(point) else { return Ok(()) };
             // A held snapshot is not renamed, since the program that holds it releases it by its
             // name. Nor is an image in use, since zfs-fuse would unmount its servers' volumes.
-            if mark.is_held || self.is_image_in_use((vps, point), mark)? {
+            if mark.is_held || self.is_image_in_use((server, point), mark)? {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
             match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, dropped_label(mark.guid))]) {
                 // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
                 Err(problem) if problem.detail.contains("cannot mount") => {
-                    self.mount_again(vps, point, problem)
+                    self.mount_again(server, point, problem)
                 }
                 renamed => renamed.map(drop),
             }
         })?;
-        self.clean_up(vps);
+        self.clean_up(server);
         Ok(())
     }
 
     fn sweep(&self) -> Result<(), Problem> {
         held(&self.warned).clear();
-        self.servers()?.into_iter().for_each(|vps| self.clean_up(vps));
+        self.servers()?.into_iter().for_each(|server| self.clean_up(server));
         self.inbox.sweep()
     }
 

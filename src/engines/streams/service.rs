@@ -66,7 +66,7 @@ pub(crate) fn serve(
 ) {
     let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
     let store = pools
-        .get(&pools.name_for(pool, request.fence.vps))
+        .get(&pools.name_for(pool, request.fence.server))
         .and_then(|store| (options.check_epoch)(request.fence).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
@@ -83,7 +83,7 @@ pub(crate) fn serve(
         if let Err(problem) =
             background::run(options.priority, || run(&part).map_err(failed("copy the snapshot")))
         {
-            tracing::info!(vps = %request.fence.vps, ?side, %problem, "a transfer failed");
+            tracing::info!("vps" = %request.fence.server, ?side, %problem, "a transfer failed");
             let _ = line.send_message(&Message::Failed(problem));
         }
     });

@@ -25,9 +25,9 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
 }
 
 fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
-    let (vps, point) = (part.request.fence.vps, part.request.point);
+    let (server, point) = (part.request.fence.server, part.request.point);
     let snapshot =
-        part.store.snapshots(vps).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
+        part.store.snapshots(server).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
     let Message::Inventory(kind, inventory) = part.line.read_message()? else {
         return Err(frame::unexpected_message());
@@ -50,11 +50,11 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
             ));
         }
         None => {
-            let candidates = part.store.bases(vps, point).map_err(io::Error::other)?;
+            let candidates = part.store.bases(server, point).map_err(io::Error::other)?;
             base::choose(&candidates, &inventory, part.request.expected_base)
         }
     };
-    let mut header = StreamHeader { vps, snapshot, base };
+    let mut header = StreamHeader { server, snapshot, base };
     let estimate = match base == Some(snapshot) {
         true => Ok(0),
         false => part.store.rough_estimate(&header, part.context),
@@ -68,7 +68,7 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     });
     let (base, estimate) =
         (header.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
-    let fallback = fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(vps, point)));
+    let fallback = fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(server, point)));
     Ok((header, Plan { guid: snapshot.guid, base, fallback, estimate }))
 }
 

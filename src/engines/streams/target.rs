@@ -30,14 +30,14 @@ const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 const MAX_UNSPOOLED_BYTES: u64 = 16 << 20;
 
 pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
-    let (vps, point) = (part.request.fence.vps, part.request.point);
+    let (server, point) = (part.request.fence.server, part.request.point);
     let _guard = part
         .store
         .inbox()
-        .admit(vps, point, part.request.is_return, part.context)
+        .admit(server, point, part.request.is_return, part.context)
         .map_err(io::Error::other)?;
-    let mut own = part.store.snapshots(vps).map_err(io::Error::other)?;
-    if part.store.inbox().needs_full_stream(vps, point) {
+    let mut own = part.store.snapshots(server).map_err(io::Error::other)?;
+    if part.store.inbox().needs_full_stream(server, point) {
         own.retain(|own| own.point == point);
     }
     part.line.send_message(&Message::Inventory(
@@ -46,8 +46,8 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     ))?;
     let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
-    let header = StreamHeader { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
-    let spool = part.store.inbox().spool(vps, point);
+    let header = StreamHeader { server, snapshot: Snapshot { point, guid: plan.guid }, base };
+    let spool = part.store.inbox().spool(server, point);
     let mut result = Ok(());
     if !own.contains(&header.snapshot) {
         if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|own| own.point == point) {
@@ -125,7 +125,7 @@ fn store_failure_error(part: &TransferContext<'_>, header: &StreamHeader, proble
     if header.base.is_none() || part.context.check().is_err() || !fallback::is_store_failure(&problem) {
         return io::Error::other(problem);
     }
-    part.store.inbox().record_refusal(header.vps, header.snapshot.point);
+    part.store.inbox().record_refusal(header.server, header.snapshot.point);
     io::Error::other(if problem.code == ProblemCode::CorruptStream { problem } else { bad_stream(problem) })
 }
 

@@ -101,7 +101,7 @@ impl AlertFixture {
     }
 
     fn wait_for_state(&self, name: &str, state: &str) {
-        wait_for(DEADLINES, &format!("{name} is {state}"), || self.lab.vps(name)["state"] == state);
+        wait_for(DEADLINES, &format!("{name} is {state}"), || self.lab.server(name)["state"] == state);
     }
 
     /// The alert, as the webhook was told of its beginning or its end.

@@ -34,7 +34,7 @@ impl Lab {
     }
 
     fn names_at(&self, place: DemoNamespace) -> Vec<Value> {
-        self.cluster.items(place, "/vps").iter().map(|vps| vps["name"].clone()).collect()
+        self.cluster.items(place, "/vps").iter().map(|server| server["name"].clone()).collect()
     }
 }
 
@@ -51,7 +51,7 @@ fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of
         rustix::fs::XattrFlags::empty(),
     )
     .unwrap();
-    let (files, mac) = (lab.shell_at(Host1, "pbx1", LIST_FILES), lab.vps("pbx1")["mac"].clone());
+    let (files, mac) = (lab.shell_at(Host1, "pbx1", LIST_FILES), lab.server("pbx1")["mac"].clone());
     let folder = Scratch::new("export");
     let archive = folder.path().join("pbx1.tar.zst");
     lab.run_at(Host2, &format!("server export pbx1 --out {}", archive.display()));
@@ -114,7 +114,7 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         lab.run(&format!(
             "customer add {customer} --image {image} --server-memory 64M --server-cpus 0.5 --no-jobs"
         ));
-        let server = lab.vps(&format!("{customer}-pbx"));
+        let server = lab.server(&format!("{customer}-pbx"));
         assert_eq!((server["trunks"].as_str(), server["cpus"].as_f64()), (Some("off"), Some(0.5)));
     }
     let twin = format!("server add twin --image {path}/old.tar.zst --memory 64M --root-password-stdin");
@@ -146,8 +146,8 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     shell(r"tar -xf vm.tar.zst; cmp old.raw disk.raw; test -s uefi-variables");
     shell(r##"grep -F '"#cloud-config\nlocale: C\n"' cloud-init.json"##);
     lab.run(&format!("server import {path}/vm.tar.zst --as twin"));
-    assert_eq!(lab.vps("twin")["firmware"], "uefi");
-    let id = lab.vps("twin")["id"].as_str().unwrap().to_owned();
+    assert_eq!(lab.server("twin")["firmware"], "uefi");
+    let id = lab.server("twin")["id"].as_str().unwrap().to_owned();
     let disk = lab.directory(Host1).join(format!("pools/qcow2/palisade/volumes/{id}/disk.qcow2"));
     shell(&format!("qemu-img compare -U old.raw {}", disk.display()));
     for name in ["vm", "twin"] {

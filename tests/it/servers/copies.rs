@@ -67,15 +67,15 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     guess_at(&lab, "10.77.0.66", ADDRESS);
 
     set_mark(&lab, "not replicated");
-    let mac = lab.vps("pbx1")["mac"].clone();
+    let mac = lab.server("pbx1")["mac"].clone();
     let newest = lab.rows("server points pbx1").into_iter().find(|point| point["kind"] == "replica").unwrap();
     let takeover = format!("server takeover pbx1 --to host2 --point {}", newest["id"].as_str().unwrap());
     assert_eq!(lab.rows(&takeover)[0]["servers"][0]["host"]["name"], "host2");
     lab.register_at(ADDRESS);
-    assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("three".to_owned(), &mac));
+    assert_eq!((mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]), ("three".to_owned(), &mac));
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
     reaches_second_card(Host2);
-    assert_eq!(lab.vps("pbx1")["cpus"], 1.5);
+    assert_eq!(lab.server("pbx1")["cpus"], 1.5);
     wait_until("the attacker stays out", || lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into()));
     lab.settle();
     assert!(kinds(&lab).contains(&"host1 diverged".to_owned()));
@@ -185,11 +185,11 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     assert!(lab.rows("backup list --dataset empty").is_empty());
     assert!(lab.rows("tasks").iter().any(|task| task["kind"] == "drill" && task["answers_sip"] == true));
 
-    let mac = lab.vps("pbx1")["mac"].clone();
+    let mac = lab.server("pbx1")["mac"].clone();
     lab.run("server remove pbx1");
     lab.run("backup restore pbx1");
     lab.register_at(ADDRESS);
-    assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("backed up".to_owned(), &mac));
+    assert_eq!((mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]), ("backed up".to_owned(), &mac));
     the_list_keeps_its_servers_during_a_move(&lab);
 }
 

@@ -36,7 +36,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
 
     fs::write(lab.file("acme-pbx", "mark"), "copied").unwrap();
     lab.run("server copy acme-pbx");
-    let address = lab.vps("acme-pbx")["address"].as_str().unwrap().to_owned();
+    let address = lab.server("acme-pbx")["address"].as_str().unwrap().to_owned();
     lab.cut_power(Host1);
     lab.wait_until_it_runs("acme-pbx", Host2);
     lab.register_at(&address);

@@ -17,13 +17,13 @@ const ADDRESS: &str = "10.77.0.20";
 impl Lab {
     /// A server as the third host knows it, which no test here stops.
     fn listed(&self, name: &str) -> Value {
-        self.cluster.items(Host3, "/vps").into_iter().find(|vps| vps["name"] == name).unwrap()
+        self.cluster.items(Host3, "/vps").into_iter().find(|server| server["name"] == name).unwrap()
     }
 
     pub(super) fn wait_until_it_runs(&self, name: &str, place: DemoNamespace) {
         wait_for(3, &format!("{name} runs on {place}"), || {
-            let vps = self.listed(name);
-            vps["host"]["name"] == place.name() && vps["state"] == "running"
+            let server = self.listed(name);
+            server["host"]["name"] == place.name() && server["state"] == "running"
         });
     }
 
@@ -189,7 +189,7 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
         for (line, kind) in [("host drain host1", "move"), ("server restart pbx", "restart")] {
             let mut phone = thread_in(&lab.cluster.network, Office, idle_connection).join().unwrap();
             wait_until("the phone is known", || {
-                lab.vps("pbx")["service"]["longest_registration_seconds"].is_u64()
+                lab.server("pbx")["service"]["longest_registration_seconds"].is_u64()
             });
             let said = lab.run(line);
             let task = lab.newest_task(kind);

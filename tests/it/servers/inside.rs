@@ -152,7 +152,7 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
         lab.inside("pbx1", &format!("echo {text} >/mark"));
         lab.run("backup job run nightly");
     }
-    let before = lab.vps("pbx1");
+    let before = lab.server("pbx1");
     lab.run("server snapshot pbx1 monday");
     lab.inside("pbx1", "echo broken >/mark");
     assert_eq!(lab.run("server cp pbx1:/mark - --from monday"), "third\n");
@@ -165,7 +165,7 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
     assert_eq!(lab.run_at(Host3, &format!("server cp pbx1:/mark - --from {oldest}")), "first\n");
     lab.run(&format!("backup restore {oldest} --replace"));
     assert_eq!(lab.inside("pbx1", "cat /mark; echo fourth >/mark"), "first");
-    let after = lab.vps("pbx1");
+    let after = lab.server("pbx1");
     assert!(["id", "address", "mac", "backup_jobs"].iter().all(|member| after[member] == before[member]));
     lab.run("backup job run nightly");
     let newest = lab.rows("backup list")[0]["id"].as_str().unwrap().to_owned();

@@ -61,7 +61,7 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.run("server copy pbx1");
     for (job, step, victim) in KILLS.into_iter().cycle().take(rounds) {
-        let owner = READY.into_iter().find(|place| lab.vps("pbx1")["host"]["name"] == place.name()).unwrap();
+        let owner = READY.into_iter().find(|place| lab.server("pbx1")["host"]["name"] == place.name()).unwrap();
         let other = if owner == Host1 { Host2 } else { Host1 };
         let line = prepare(&lab, job, owner, other);
         lab.settle();
@@ -177,7 +177,7 @@ fn tasks(lab: &Lab) -> Vec<Value> {
 
 /// Makes what a job needs, and returns its command.
 fn prepare(lab: &Lab, job: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
-    if servers(lab).iter().any(|vps| vps["name"] == "new") {
+    if servers(lab).iter().any(|server| server["name"] == "new") {
         lab.run("server remove new --purge");
     }
     if job.starts_with("server remove") {
@@ -210,7 +210,7 @@ fn check(lab: &Lab) {
     lab.settle();
     wait_until("all hosts answer", || lab.cluster.is_whole());
     wait_until("every server runs", || {
-        servers(lab).iter().all(|vps| vps["state"] == "running" && vps["settled"] == true)
+        servers(lab).iter().all(|server| server["state"] == "running" && server["settled"] == true)
     });
     for place in READY {
         let is_here = |row: &&Value| row["host"]["name"] == place.name();

@@ -233,14 +233,14 @@ impl Lab {
     }
 
     /// A server with its figures.
-    pub(super) fn vps(&self, name: &str) -> Value {
+    pub(super) fn server(&self, name: &str) -> Value {
         self.cluster.answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
     }
 
     /// Waits until a server has a copy from which it would fail over.
     pub(super) fn wait_until_it_is_safe(&self, name: &str) {
         wait_for(2, &format!("{name} would fail over"), || {
-            self.vps(name)["survival"]["fate"] == "fails_over"
+            self.server(name)["survival"]["fate"] == "fails_over"
         });
         // A death before any other host has begun its leases looks like a cold start, which waits.
         wait_until("two hosts have leases", || {
@@ -353,9 +353,9 @@ impl Lab {
 
     /// A file in the volume of a server, on its present host.
     pub(super) fn file(&self, name: &str, file: &str) -> PathBuf {
-        let vps = self.vps(name);
-        let place = READY.into_iter().find(|place| vps["host"]["name"] == place.name()).unwrap();
-        let (pool, id) = (self.pool(place), vps["id"].as_str().unwrap());
+        let server = self.server(name);
+        let place = READY.into_iter().find(|place| server["host"]["name"] == place.name()).unwrap();
+        let (pool, id) = (self.pool(place), server["id"].as_str().unwrap());
         let volume =
             self.subvolumes(place).into_iter().find(|path| path.contains(id) && path.contains("/volumes/"));
         pool.join(volume.unwrap()).join("rootfs").join(file)
@@ -367,7 +367,7 @@ impl Lab {
         let mut last = String::new();
         let mut is_tidy = |place: DemoNamespace| {
             let servers = self.items("/vps");
-            let points = |vps: &Value| self.items(&format!("/vps/{}/points", vps["name"].as_str().unwrap()));
+            let points = |server: &Value| self.items(&format!("/vps/{}/points", server["name"].as_str().unwrap()));
             let points = Vec::from_iter(servers.iter().flat_map(points));
             let here = servers.iter().chain(&points).filter(|row| row["host"]["name"] == place.name());
             let named = BTreeSet::from_iter(here.map(|row| row["id"].as_str().unwrap()));

@@ -90,12 +90,12 @@ fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str
 }
 
 fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: DemoNamespace) {
-    wait_until("the volume is counted", || !lab.vps("pbx")["storage"]["referenced_bytes"].is_null());
-    let vps = lab.rows("server show pbx").remove(0);
-    assert_eq!((&vps["state"], &vps["host"]["name"]), (&"running".into(), &place.name().into()));
+    wait_until("the volume is counted", || !lab.server("pbx")["storage"]["referenced_bytes"].is_null());
+    let server = lab.rows("server show pbx").remove(0);
+    assert_eq!((&server["state"], &server["host"]["name"]), (&"running".into(), &place.name().into()));
     let [used, room] =
-        ["referenced_bytes", "provisioned_bytes"].map(|key| vps["storage"][key].as_u64().unwrap());
-    assert!(1 << 20 < used && used < room, "{vps}");
+        ["referenced_bytes", "provisioned_bytes"].map(|key| server["storage"][key].as_u64().unwrap());
+    assert!(1 << 20 < used && used < room, "{server}");
 }
 
 fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {
@@ -119,17 +119,17 @@ fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
         lab.rows("server clone main copy --exclude-from-backup next")[0]["servers"][0]["name"],
         "copy"
     );
-    let (original, clone) = (lab.vps("main"), lab.vps("copy"));
+    let (original, clone) = (lab.server("main"), lab.server("copy"));
     assert!(clone["address"] == free && clone["running_mac"] != original["running_mac"], "{clone}");
     lab.register_at(free.as_str().unwrap());
 }
 
 fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str) {
-    let taken = lab.vps("copy")["mac"].as_str().unwrap().to_owned();
+    let taken = lab.server("copy")["mac"].as_str().unwrap().to_owned();
     lab.refused(&format!("server mac main {taken}"), 3, "in use by the virtual server copy");
     lab.refused("server mac main 01:00:5e:00:00:01", 2, "is a multicast address");
     lab.run("server mac main 02-AA-00-00-00-01 --live");
-    assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:01");
+    assert_eq!(lab.server("main")["running_mac"], "02:aa:00:00:00:01");
     wait_until("the office has heard of the new address", || {
         let mut neighbours = lab.cluster.network.run_in(DemoNamespace::Office, "/usr/sbin/ip");
         output_of(neighbours.args(["neighbour", "show", address])).contains("02:aa:00:00:00:01")
@@ -139,15 +139,15 @@ fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str)
             .contains("from its next start; it runs with 02:aa:00:00:00:01")
     );
     assert!(lab.run("server stop main").contains("has stopped gracefully"));
-    assert_eq!(lab.vps("main")["last_stop"]["grace_seconds"], 60);
+    assert_eq!(lab.server("main")["last_stop"]["grace_seconds"], 60);
     assert_eq!(lab.rows("server start main")[0]["servers"][0]["wanted"], "running");
-    assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:02");
+    assert_eq!(lab.server("main")["running_mac"], "02:aa:00:00:00:02");
 }
 
 fn one_command_acts_on_several_servers(lab: &Lab, place: DemoNamespace) {
     let names = |line: &str| Vec::from_iter(lab.rows(line).iter().map(|row| row["name"].clone()));
     lab.refused("server stop main typo", 3, "typo");
-    assert_eq!(lab.vps("main")["wanted"], "running");
+    assert_eq!(lab.server("main")["wanted"], "running");
     assert_eq!(names("server stop main copy main"), ["main", "copy"]);
     assert_eq!(
         names(&format!("server list --host {} --only stopped --reverse", place.name())),

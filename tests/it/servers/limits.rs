@@ -33,7 +33,7 @@ impl Lab {
     /// The server has a disk of 32 MiB, 64 processes, and a filter that allows the floating address.
     #[track_caller]
     fn assert_is_limited(&self, name: &str) {
-        wait_until("the server runs", || self.vps(name)["state"] == "running");
+        wait_until("the server runs", || self.server(name)["state"] == "running");
         let line =
             "dd if=/dev/zero of=/root/big bs=1M count=48 conv=fsync 2>/dev/null || echo disk; rm /root/big
                     sh -c 'for n in $(seq 80); do sleep 1 & done' >/dev/null 2>&1 || echo processes";

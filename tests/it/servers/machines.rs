@@ -54,7 +54,7 @@ impl Machines {
         lab.refused(create, 2, "--disk 20G");
         lab.run(&format!("{create} --disk 64M"));
         let mut machines = Self {
-            id: lab.vps("vm")["id"].as_str().unwrap().to_owned(),
+            id: lab.server("vm")["id"].as_str().unwrap().to_owned(),
             id_at_site: String::new(),
             lab,
             boot: 0,
@@ -97,8 +97,8 @@ impl Machines {
     /// The machine's host and the other one, once all is settled. It has not booted again.
     fn hosts(&self) -> [DemoNamespace; 2] {
         self.lab.settle();
-        wait_until("the machine is shown as running", || self.lab.vps("vm")["state"] == "running");
-        let hosts = if self.lab.vps("vm")["host"]["name"] == "host1" { READY } else { [Host2, Host1] };
+        wait_until("the machine is shown as running", || self.lab.server("vm")["state"] == "running");
+        let hosts = if self.lab.server("vm")["host"]["name"] == "host1" { READY } else { [Host2, Host1] };
         assert_eq!((self.counts_on(hosts[0]), count(&self.folder(hosts[1]))), (self.boot, None));
         hosts
     }
@@ -163,7 +163,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
     assert!(lab.run("server move vm --to host2 --live").contains("it ran on"));
     assert_eq!(machines.hosts()[0], Host2);
     let drive = |place| monitor(&machines.folder(place), "info block").unwrap();
-    assert!(drive(Host2).contains("installer.iso") && lab.vps("vm")["iso"] == "counter");
+    assert!(drive(Host2).contains("installer.iso") && lab.server("vm")["iso"] == "counter");
     assert_eq!(lab.run("server eject vm"), "ejected counter from vm\n");
     let volume = machines.volume(Host2);
     assert!(!drive(Host2).contains("installer.iso") && !volume.join("installer.iso").exists());
@@ -174,7 +174,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
     lab.run("host undrain host2");
     machines.suffer(2, 1, Disruption::Kill);
     machines.lab.run("server stop vm");
-    let other = if machines.lab.vps("vm")["host"]["name"] == "host1" { Host2 } else { Host1 };
+    let other = if machines.lab.server("vm")["host"]["name"] == "host1" { Host2 } else { Host1 };
     machines.lab.refused(&format!("server move vm --to {other} --live"), 3, "without --live");
 }
 

@@ -35,12 +35,12 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
     wait_until("the server is reported", || attention(&lab).contains("br1"));
     assert!(!ip(&lab, Host2, "-o link").contains("br1"));
     add_bridge(Host2);
-    wait_until("it is plugged in again", || lab.vps("pbx1")["state"] == "running");
+    wait_until("it is plugged in again", || lab.server("pbx1")["state"] == "running");
     assert_eq!(
         ip(&lab, Host2, "-o link show master br1").lines().filter(|line| !line.contains(": probe")).count(),
         1
     );
-    assert!(lab.vps("pbx1")["last_stop"].is_null(), "it ran all the time");
+    assert!(lab.server("pbx1")["last_stop"].is_null(), "it ran all the time");
 
     ip(&lab, Host1, "route add 10.89.0.0/16 dev br0");
     assert!(lab.run("network add TYPO 10.89.1.0/24 --bridge vmbr0").contains("reaches 10.89.1.0/24 already"));
@@ -55,23 +55,23 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     let Some(lab) = Lab::start("a_server_stays_at_its_source_if_the_target_cannot_run_it") else { return };
     lab.run("server add pbx1 --grace 1");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
-    let since = lab.vps("pbx1")["since"].clone();
+    let since = lab.server("pbx1")["since"].clone();
     // All of the host's memory is within its capacity, but is never free.
     let memory = fs::read_to_string("/proc/meminfo").unwrap();
     let kib: u64 = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
     lab.run(&format!("server set pbx1 --memory {}M", kib / 1024));
     let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2");
     assert!(code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"), "{said}");
-    assert_eq!(lab.vps("pbx1")["since"], since);
+    assert_eq!(lab.server("pbx1")["since"], since);
     lab.run("server set pbx1 --memory 64M");
     lab.settle();
 
     // No check sees that a file is in the way of the server's folder.
     let folder = lab.cluster.data(Host2).with_file_name("data-engines/servers");
     fs::create_dir_all(&folder).unwrap();
-    fs::write(folder.join(lab.vps("pbx1")["id"].as_str().unwrap()), "").unwrap();
+    fs::write(folder.join(lab.server("pbx1")["id"].as_str().unwrap()), "").unwrap();
     lab.refused("server move pbx1 --to host2", 1, "pbx1 does not start on host2, so it goes on at host1");
-    wait_until("it runs at its source", || lab.vps("pbx1")["state"] == "running");
+    wait_until("it runs at its source", || lab.server("pbx1")["state"] == "running");
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
 }
@@ -86,9 +86,9 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     }
     lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
     lab.run("server add pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip");
-    wait_until("it answers", || lab.vps("pbx1")["service"]["state"] == "answering");
+    wait_until("it answers", || lab.server("pbx1")["service"]["state"] == "answering");
     let runs_on = |host: &str| {
-        let server = lab.vps("pbx1");
+        let server = lab.server("pbx1");
         server["state"] == "running" && server["host"]["name"] == host
     };
 
@@ -129,10 +129,10 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     lab.run("replication run offsite");
     assert_eq!(replicas()[1..], *std::slice::from_ref(&oldest), "the whole point stays");
 
-    let (since, lost) = (lab.vps("pbx1")["since"].clone(), delete_newest());
+    let (since, lost) = (lab.server("pbx1")["since"].clone(), delete_newest());
     // The host may also find the loss by itself before the command does.
     let (code, said) = lab.attempt(Host1, &format!("server takeover pbx1 --to host2 --point {lost}"));
-    assert!(code != 0 && lab.vps("pbx1")["since"] == since, "{said}");
+    assert!(code != 0 && lab.server("pbx1")["since"] == since, "{said}");
     assert_eq!(replicas(), *std::slice::from_ref(&oldest));
     lab.run("replication pause offsite");
     let said = lab.run(&format!("server takeover pbx1 --to host2 --point {oldest}"));

@@ -71,7 +71,7 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
     let drill = lab.run_at(ELSEWHERE, "site drill main pbx1");
     assert!(drill.contains("answered SIP"), "{drill}");
 
-    let mac = lab.vps("pbx1")["mac"].clone();
+    let mac = lab.server("pbx1")["mac"].clone();
     lab.shell_at(Host1, "pbx1", "echo not copied > /mark");
     lab.set_cable(ELSEWHERE, "down");
     take_over(&lab);

@@ -192,7 +192,7 @@ fn relocate(lab: &Lab, customer: &mut CustomerWorkload, line: &str, sync: &str) 
         let task = copy(lab, line);
         assert!(task["sync"] == sync && task["stop"]["graceful"] == true, "`palisade {line}`: {task}");
     });
-    assert_eq!(lab.vps("pbx")["host"]["name"], "host3");
+    assert_eq!(lab.server("pbx")["host"]["name"], "host3");
 }
 
 fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
@@ -200,7 +200,7 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
     let newest = lab.rows("server points pbx").into_iter().find(|point| point["kind"] == "replica").unwrap();
     act(lab, &format!("server takeover pbx --to host2 --point {}", newest["id"].as_str().unwrap()));
     customer.continues_from(point);
-    assert_eq!(lab.vps("pbx")["host"]["name"], "host2");
+    assert_eq!(lab.server("pbx")["host"]["name"], "host2");
 }
 
 /// A share of `make test-month`.

@@ -143,7 +143,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     lab.run(
         "server add pbx --customer acme --host host2 --network LAN --template registrar --grace 1 --no-start",
     );
-    let (id, (watching, ended)) = (lab.vps("pbx")["id"].as_str().unwrap().to_owned(), mpsc::channel());
+    let (id, (watching, ended)) = (lab.server("pbx")["id"].as_str().unwrap().to_owned(), mpsc::channel());
     let kernel = thread::spawn(move || watch(&id, &ended));
     lab.run("server start pbx");
     work(&lab, month, minutes);

@@ -1,12 +1,12 @@
 //! A batch with its progress.
 
 use api_types::Time;
-use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, TaskState, VpsName};
+use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, TaskState, ServerName};
 use log_format::event::{Subject, BatchItemState};
 use projections::decide;
 use projections::read::{Page, actor_name};
 
-use super::{ComputeView, escape_for_display, vps_problem};
+use super::{ComputeView, escape_for_display, server_problem};
 use crate::brief::without_shell_advice;
 
 fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
@@ -20,14 +20,14 @@ fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
 }
 
 fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> BatchRow {
-    let mut row = BatchRow { vps: VpsName::new(subject.id, &subject.name), state, ..BatchRow::default() };
+    let mut row = BatchRow { server: ServerName::new(subject.id, &subject.name), state, ..BatchRow::default() };
     let Some(item) = batch.items.get(&subject.id) else { return row };
     row.task = item.job.map(|job| job.to_string());
     if let BatchItemState::Refused(code, detail) = &item.state {
         let detail = escape_for_display(detail);
         row.refusal = Some(BatchRefusal { code: code.clone(), brief: without_shell_advice(&detail), detail });
     } else if let BatchItemState::Failed(problem) = &item.state {
-        row.problem = Some(vps_problem(problem));
+        row.problem = Some(server_problem(problem));
     }
     row
 }

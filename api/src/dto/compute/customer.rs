@@ -18,7 +18,7 @@ pub(super) fn partition_contents(contents: &Contents<'_>) -> PartitionContents {
         .iter()
         .filter(|point| !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));
     PartitionContents {
-        servers: servers.iter().map(|vps| vps.profile.name.clone()).collect(),
+        servers: servers.iter().map(|server| server.profile.name.clone()).collect(),
         copies: copies.count(),
         jobs: jobs.iter().map(|plan| plan.schedule.name.clone()).collect(),
         networks: networks.iter().map(|network| network.name.clone()).collect(),

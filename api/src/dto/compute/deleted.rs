@@ -1,20 +1,20 @@
 //! Deleted servers and removed customers that can come back.
 
 use api_types::Time;
-use api_types::compute::{DeletedVps, RemovedPartition};
+use api_types::compute::{DeletedServer, RemovedPartition};
 use projections::decide::{Job, KeptCustomer, KeptServer};
 
 use super::ComputeView;
 
 impl ComputeView<'_> {
-    pub(crate) fn deleted_vps(self, kept: &KeptServer) -> DeletedVps {
-        let (point, owner) = (self.compute.point_of_kept(kept), self.compute.removed_owner_of(kept.vps.id));
-        DeletedVps {
-            id: kept.vps.id.to_string(),
-            name: kept.vps.profile.name.clone(),
-            partition: owner.map_or(&kept.vps.profile.partition, |owner| &owner.name).clone(),
+    pub(crate) fn deleted_server(self, kept: &KeptServer) -> DeletedServer {
+        let (point, owner) = (self.compute.point_of_kept(kept), self.compute.removed_owner_of(kept.server.id));
+        DeletedServer {
+            id: kept.server.id.to_string(),
+            name: kept.server.profile.name.clone(),
+            partition: owner.map_or(&kept.server.profile.partition, |owner| &owner.name).clone(),
             partition_removed: owner.is_some(),
-            host: self.host(point.map_or(&kept.vps.place, |point| &point.place).host),
+            host: self.host(point.map_or(&kept.server.place, |point| &point.place).host),
             deleted_at: kept.deleted_at.into(),
             until: kept.until.into(),
             data_from: point.map(|point| point.taken_at.into()),
@@ -28,12 +28,12 @@ impl ComputeView<'_> {
             name: customer.name.clone(),
             removed_at: customer.removed_at.into(),
             until: customer.until.into(),
-            servers: servers.map(|kept| kept.vps.profile.name.clone()).collect(),
+            servers: servers.map(|kept| kept.server.profile.name.clone()).collect(),
         }
     }
 
     pub(super) fn kept_until(self, job: &Job) -> Option<Time> {
-        let kept = self.compute.kept_server(job.vps().filter(|_| job.keeps_deleted())?)?;
+        let kept = self.compute.kept_server(job.server().filter(|_| job.keeps_deleted())?)?;
         Some(kept.until.into())
     }
 }

@@ -2,10 +2,10 @@
 //! waits for.
 
 use api_types::Time;
-use api_types::compute::{FailoverState, TaskWait, VpsFailover, WaitCode, format_seconds};
+use api_types::compute::{FailoverState, TaskWait, ServerFailover, WaitCode, format_seconds};
 use log_format::event::{JobKind, Step};
 use log_format::time::Timestamp;
-use projections::decide::{Job, OutageReason, Vps};
+use projections::decide::{Job, OutageReason, Server};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
 
@@ -13,15 +13,15 @@ use super::task::wait_for_host;
 use super::{ComputeView, escape_for_display};
 
 impl ComputeView<'_> {
-    pub(super) fn failover(self, vps: &Vps) -> Option<VpsFailover> {
-        let outcome = self.compute.failover_of(vps, self.now)?;
+    pub(super) fn failover(self, server: &Server) -> Option<ServerFailover> {
+        let outcome = self.compute.failover_of(server, self.now)?;
         let detail = match outcome {
-            Ok(at) if matches!(self.compute.outage_of(vps), Some((OutageReason::Uplink, _))) => {
+            Ok(at) if matches!(self.compute.outage_of(server), Some((OutageReason::Uplink, _))) => {
                 format!("it moves to host {}, which reaches its network", self.host_name(at.host))
             }
             Ok(at)
                 if let Some(end) =
-                    self.compute.awaited_until(vps.place.host).filter(|end| self.now < *end) =>
+                    self.compute.awaited_until(server.place.host).filter(|end| self.now < *end) =>
             {
                 format!(
                     "the other hosts have just started, so its own may only be late; it fails over to host {} at {}",
@@ -36,45 +36,45 @@ impl ComputeView<'_> {
                     |age| format!("from a recovery point that is {age} old"),
                 );
                 let to = self.host_name(at.host);
-                if self.may_run_on(vps) {
+                if self.may_run_on(server) {
                     format!(
                         "nobody knows yet whether it answers; if it is silent, it fails over to host {to}, {data}"
                     )
-                } else if self.has_fallen_silent(vps) {
+                } else if self.has_fallen_silent(server) {
                     format!("it is silent on the phones' network, so it fails over to host {to}, {data}")
                 } else {
                     format!("it fails over to host {to} once its lease has ended, {data}")
                 }
             }
-            Err(hold) => escape_for_display(&self.hold_text(vps, hold)),
+            Err(hold) => escape_for_display(&self.hold_text(server, hold)),
         };
-        Some(VpsFailover {
+        Some(ServerFailover {
             state: if outcome.is_ok() { FailoverState::Waiting } else { FailoverState::Held },
             reason: outcome.err().map(|hold| hold.name().into()),
             detail,
-            not_before: self.failover_time(vps).map(Time::from),
+            not_before: self.failover_time(server).map(Time::from),
         })
     }
 
     /// When the lease of a server ends whose host or engine service is down.
-    fn failover_time(self, vps: &Vps) -> Option<Timestamp> {
-        let since = self.compute.down_since(vps.place.host).filter(|_| self.compute.has_lease(vps))?;
-        let lease_end = || since.after(self.compute.wait_after_renewal(vps));
-        let end = match self.compute.is_kept_by_gateway(vps) {
-            true => self.compute.unanswered_since(vps.id)?,
-            false => self.compute.lease_end(vps).unwrap_or_else(lease_end),
+    fn failover_time(self, server: &Server) -> Option<Timestamp> {
+        let since = self.compute.down_since(server.place.host).filter(|_| self.compute.has_lease(server))?;
+        let lease_end = || since.after(self.compute.wait_after_renewal(server));
+        let end = match self.compute.is_kept_by_gateway(server) {
+            true => self.compute.unanswered_since(server.id)?,
+            false => self.compute.lease_end(server).unwrap_or_else(lease_end),
         };
-        Some(end).max(self.compute.awaited_until(vps.place.host))
+        Some(end).max(self.compute.awaited_until(server.place.host))
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
     pub(super) fn lease_wait(self, job: &Job) -> Option<(TaskWait, String)> {
-        let (vps, host) = (self.compute.vps(job.vps()?)?, job.at.host);
+        let (server, host) = (self.compute.server(job.server()?)?, job.at.host);
         let is_waiting = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
-            && self.compute.has_lease(vps)
+            && self.compute.has_lease(server)
             && (self.compute.may_lapse(job) || job.is_before(Step::Stop));
-        let (name, end) = (self.host_name(host), self.compute.lease_end(vps));
-        let is_claimed = self.compute.is_armed(vps.id) && self.compute.needs_claims(vps);
+        let (name, end) = (self.host_name(host), self.compute.lease_end(server));
+        let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
         let code = match self.long_lease_until(host).filter(|_| !is_claimed) {
             _ if !is_waiting => return None,
             Some(_) => WaitCode::LongLease,
@@ -95,7 +95,7 @@ impl ComputeView<'_> {
             // A new leader counts from its election, and the target from the start of this step.
             None => {
                 let began = job.done.last().map_or(job.started_at, |done| done.at);
-                began.after(takeover_wait(self.compute, vps))
+                began.after(takeover_wait(self.compute, server))
             }
         };
         let seconds = latest.since(self.now).as_secs().max(1);

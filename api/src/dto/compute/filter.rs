@@ -10,20 +10,20 @@ use projections::read::filtered_text;
 use super::ComputeView;
 
 impl ComputeView<'_> {
-    pub(crate) fn filtered_packets(self, vps: &decide::Vps) -> Vec<FilteredPackets> {
-        let drops = vps.profile.address_filter() != AddressFilter::Observe;
+    pub(crate) fn filtered_packets(self, server: &decide::Server) -> Vec<FilteredPackets> {
+        let drops = server.profile.address_filter() != AddressFilter::Observe;
         let shown = |packet: Filtered| FilteredPackets {
             kind: packet.name().into(),
             value: packet.value(),
             dropped: drops || packet.is_always_dropped(),
             what: filtered_text(packet),
-            remedy: self.command_that_allows(vps, packet),
+            remedy: self.command_that_allows(server, packet),
         };
-        self.compute.filtered_packets(vps).map(shown).collect()
+        self.compute.filtered_packets(server).map(shown).collect()
     }
 
-    fn command_that_allows(self, vps: &decide::Vps, packet: Filtered) -> Option<String> {
-        let (name, partition) = (&vps.profile.name, &vps.profile.partition);
+    fn command_that_allows(self, server: &decide::Server, packet: Filtered) -> Option<String> {
+        let (name, partition) = (&server.profile.name, &server.profile.partition);
         Some(match packet {
             Filtered::Mac(_) | Filtered::Address(_) => {
                 format!("palisade server set {name} --allow-address {}", packet.value()?)
@@ -32,21 +32,21 @@ impl ComputeView<'_> {
                 format!("palisade server set {name} --address-filter off")
             }
             Filtered::ConsolePort(_) => {
-                let network = &vps.profile.addresses().next()?.network;
+                let network = &server.profile.addresses().next()?.network;
                 format!("palisade network set {network} --reach-console on")
             }
             // The other customer's network is not named, since this customer reads the answer.
             Filtered::ClosedNetwork(_) => format!("palisade network set NETWORK --open-to {partition}"),
-            Filtered::Host(address, port) => command_that_opens(vps, address, port)?,
+            Filtered::Host(address, port) => command_that_opens(server, address, port)?,
             // A trunk or a phone needs more than one port.
-            Filtered::PrivateNetwork(address, _) => command_that_opens(vps, address, 0)?,
+            Filtered::PrivateNetwork(address, _) => command_that_opens(server, address, 0)?,
             Filtered::PeerPort(_) => return None,
         })
     }
 }
 
-fn command_that_opens(vps: &decide::Vps, address: IpAddr, port: u16) -> Option<String> {
-    let network = &vps.profile.addresses().find(|from| from.address.is_ipv4() == address.is_ipv4())?.network;
+fn command_that_opens(server: &decide::Server, address: IpAddr, port: u16) -> Option<String> {
+    let network = &server.profile.addresses().find(|from| from.address.is_ipv4() == address.is_ipv4())?.network;
     let opening = ReachRule::of(address, port).to_string();
     // A shell would expand the brackets around an address of IPv6.
     let quote = if opening.contains('[') { "'" } else { "" };

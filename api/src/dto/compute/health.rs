@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api_types::compute::{Health, HealthState, ServerState, ServerTrouble, Service, ServiceState};
 use log_format::event::{Alert, BackupExclusion, Severity, SnapshotPurpose, SubjectKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use projections::alerts::AlertKind;
-use projections::decide::{Survival, Vps};
+use projections::decide::{Survival, Server};
 use projections::readiness::{BackupState, backup_state, forecast, gap_of_outcome};
 
 use super::ComputeView;
@@ -15,7 +15,7 @@ use crate::ports::ClusterView;
 
 /// What lists filter, sort and count a server by.
 pub(crate) struct ServerRow<'a> {
-    pub(crate) vps: &'a Vps,
+    pub(crate) server: &'a Server,
     pub(crate) state: ServerState,
     pub(crate) service: Option<&'a Service>,
     /// The worst first.
@@ -37,8 +37,8 @@ impl ServerRow<'_> {
 
 impl<'a> ComputeView<'a> {
     /// A row for each of these servers.
-    pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Vps>) -> Vec<ServerRow<'a>> {
-        let mut found = BTreeMap::from_iter(servers.map(|vps| (vps.id, (vps, Vec::new()))));
+    pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
+        let mut found = BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
         // These are the alerts that a customer sees, too.
         let counts = |alert: &&Alert| {
             alert.severity == Severity::Critical
@@ -49,29 +49,29 @@ impl<'a> ComputeView<'a> {
                 // What a dead host has reported may be over.
                 let own = found
                     .get_mut(&server.id)
-                    .filter(|(vps, _)| alert.reporter.is_none() || self.is_active(vps.place.host));
+                    .filter(|(server, _)| alert.reporter.is_none() || self.is_active(server.place.host));
                 own.into_iter().for_each(|(_, alerts)| alerts.push(alert));
             }
         }
-        found.into_values().map(|(vps, alerts)| self.row(vps, alerts)).collect()
+        found.into_values().map(|(server, alerts)| self.row(server, alerts)).collect()
     }
 
-    fn row(self, vps: &'a Vps, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
+    fn row(self, server: &'a Server, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
         use ServerState::{Failed, KeepsEnding, Moving, NotAnswering, OffNetwork, Paused, Unknown};
-        let (state, copied_at) = (self.true_state(vps), self.copied_at(vps));
-        let service = self.health_of(vps).filter(|_| vps.is_on).map(|seen| &seen.service);
-        let is_down = vps.is_on
+        let (state, copied_at) = (self.true_state(server), self.copied_at(server));
+        let service = self.health_of(server).filter(|_| server.is_on).map(|seen| &seen.service);
+        let is_down = server.is_on
             && (matches!(state, Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown)
-                || (state == Moving && !self.is_active(vps.place.host)));
+                || (state == Moving && !self.is_active(server.place.host)));
         let has_no_other_word = |alert: &&Alert| {
             alert.subject.kind == SubjectKind::Server
                 && !matches!(AlertKind::of(alert), Some(AlertKind::NoCopy | AlertKind::LateCopy))
         };
-        let is_here = self.compute.taken_over_by(vps.id).is_none();
+        let is_here = self.compute.taken_over_by(server.id).is_none();
         let needs_backups = is_here
-            && vps.profile.exclusion != BackupExclusion::Always
-            && self.compute.source_server(vps.id).is_none();
-        let backups = needs_backups.then(|| backup_state(self.hosting, vps));
+            && server.profile.exclusion != BackupExclusion::Always
+            && self.compute.source_server(server.id).is_none();
+        let backups = needs_backups.then(|| backup_state(self.hosting, server));
         let troubles = [
             (ServerTrouble::Down, is_down),
             (
@@ -84,52 +84,52 @@ impl<'a> ComputeView<'a> {
                 service.and_then(|own| own.recent_calls.as_ref()).is_some_and(|own| 0 < own.bad),
             ),
             (ServerTrouble::NoCopy, is_here && copied_at.is_none()),
-            (ServerTrouble::LateCopy, self.has_late_recovery_point(vps)),
+            (ServerTrouble::LateCopy, self.has_late_recovery_point(server)),
             (ServerTrouble::NoBackup, backups == Some(BackupState::None)),
             (ServerTrouble::LateBackup, backups == Some(BackupState::Late)),
         ];
         let troubles = troubles.into_iter().filter_map(|(trouble, is_so)| is_so.then_some(trouble)).collect();
-        ServerRow { vps, state, service, troubles, copied_at, alerts }
+        ServerRow { server, state, service, troubles, copied_at, alerts }
     }
 
     /// A shared pool has every write.
-    fn copied_at(self, vps: &Vps) -> Option<Timestamp> {
+    fn copied_at(self, server: &Server) -> Option<Timestamp> {
         let newest =
-            self.compute.recoveries(vps).next().map(|at| at.point.map_or(self.now, |point| point.taken_at));
+            self.compute.recoveries(server).next().map(|at| at.point.map_or(self.now, |point| point.taken_at));
         newest.or_else(|| {
-            let mut points = self.compute.points_of(vps.id).iter();
+            let mut points = self.compute.points_of(server.id).iter();
             Some(points.rfind(|point| matches!(point.purpose, SnapshotPurpose::SentToSite(_)))?.taken_at)
         })
     }
 
     /// The servers on the hosts of these that would be back by themselves, and be reached.
-    pub(crate) fn failing_over(self, rows: &[ServerRow<'_>], cluster: &ClusterView) -> BTreeSet<VpsId> {
-        let hosts = BTreeSet::from_iter(rows.iter().map(|row| row.vps.place.host));
+    pub(crate) fn failing_over(self, rows: &[ServerRow<'_>], cluster: &ClusterView) -> BTreeSet<ServerId> {
+        let hosts = BTreeSet::from_iter(rows.iter().map(|row| row.server.place.host));
         let outcomes = hosts.into_iter().flat_map(|host| forecast(self.hosting, cluster, host).outcomes);
         self.surviving(outcomes, cluster)
     }
 
     pub(super) fn surviving(
         self,
-        outcomes: impl Iterator<Item = (&'a Vps, Survival<'a>)>,
+        outcomes: impl Iterator<Item = (&'a Server, Survival<'a>)>,
         cluster: &ClusterView,
-    ) -> BTreeSet<VpsId> {
-        let back = outcomes.filter(|(vps, outcome)| {
-            matches!(outcome, Survival::FailsOver(_)) && gap_of_outcome(self.hosting, cluster, vps, *outcome).is_none()
+    ) -> BTreeSet<ServerId> {
+        let back = outcomes.filter(|(server, outcome)| {
+            matches!(outcome, Survival::FailsOver(_)) && gap_of_outcome(self.hosting, cluster, server, *outcome).is_none()
         });
-        back.map(|(vps, _)| vps.id).collect()
+        back.map(|(server, _)| server.id).collect()
     }
 }
 
 /// The sum of these rows.
 pub(crate) fn health_of_rows<'a>(
     rows: impl IntoIterator<Item = &'a ServerRow<'a>>,
-    failing_over: &BTreeSet<VpsId>,
+    failing_over: &BTreeSet<ServerId>,
 ) -> Health {
     let (mut sum, mut alerts) = (Health { safe: true, ..Health::default() }, BTreeSet::new());
     for row in rows {
-        let (is_on, is_down) = (row.vps.is_on, row.has(&ServerTrouble::Down));
-        let stays_down = is_on && !failing_over.contains(&row.vps.id);
+        let (is_on, is_down) = (row.server.is_on, row.has(&ServerTrouble::Down));
+        let stays_down = is_on && !failing_over.contains(&row.server.id);
         sum.servers += 1;
         sum.running += usize::from(is_on && !is_down);
         sum.down += usize::from(is_down);

@@ -1,8 +1,8 @@
 //! API responses about the IP networks of virtual servers.
 
 use api_types::compute::{
-    Fence, MissingBridge, MoveWarning, NetworkPath, Tunnel, TunnelKey, Tunnels, Unreachable, VpsForward,
-    VpsNetwork,
+    Fence, MissingBridge, MoveWarning, NetworkPath, Tunnel, TunnelKey, Tunnels, Unreachable, ServerForward,
+    ServerNetwork,
 };
 use log_format::event;
 use log_format::ids::HostId;
@@ -10,7 +10,7 @@ use projections::alerts::{
     exposure_text, forwards_lost_text, move_warning_text, names_lost_text,
     unreachable_text,
 };
-use projections::decide::{TunnelState, Vps};
+use projections::decide::{TunnelState, Server};
 
 use super::{ComputeView, escape_for_display, hosts_for_servers};
 
@@ -18,17 +18,17 @@ impl ComputeView<'_> {
     /// A network of the provider as a customer sees it: without what would tell of neighbours.
     pub(crate) fn offered_network(
         self,
-        network: &log_format::event::VpsNetwork,
+        network: &log_format::event::ServerNetwork,
         rights: &projections::decide::Rights,
-    ) -> VpsNetwork {
-        let is_own = |vps: &&Vps| {
-            rights.reaches(&vps.profile.partition)
-                && vps.profile.addresses().any(|own| network.range.contains(&own.address))
+    ) -> ServerNetwork {
+        let is_own = |server: &&Server| {
+            rights.reaches(&server.profile.partition)
+                && server.profile.addresses().any(|own| network.range.contains(&own.address))
         };
         let mut shown = self.network(network);
         shown.offered_to.retain(|name| name == "all" || rights.reaches(name));
         let servers = self.compute.servers().filter(is_own).count();
-        VpsNetwork {
+        ServerNetwork {
             servers,
             open_to: Vec::new(),
             reaches: Vec::new(),
@@ -61,7 +61,7 @@ impl ComputeView<'_> {
         }
     }
 
-    pub(crate) fn hook_errors(self, network: &event::VpsNetwork) -> Vec<String> {
+    pub(crate) fn hook_errors(self, network: &event::ServerNetwork) -> Vec<String> {
         let held = self.compute.holders().filter(|(address, _)| network.range.contains(address));
         held.filter_map(|(address, holder)| {
             let error = escape_for_display(holder.hook.as_ref()?.as_ref().err()?);
@@ -70,7 +70,7 @@ impl ComputeView<'_> {
         .collect()
     }
 
-    pub(crate) fn paths(self, network: &event::VpsNetwork) -> Vec<NetworkPath> {
+    pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
         let (compute, fault) = (self.compute, event::HostFault::Uplink(network.name.clone()));
         let shown = |host| {
             let is_heard = compute.down_since(host).is_none();
@@ -91,46 +91,46 @@ impl ComputeView<'_> {
     }
 
     /// Until all hosts have reported on its bridge, a network may yet turn out to have a gateway.
-    fn network_fence(self, network: &event::VpsNetwork) -> Fence {
+    fn network_fence(self, network: &event::ServerNetwork) -> Fence {
         match self.compute.is_own(network).is_none() || self.compute.has_single_gateway(network) {
             true => self.compute.network_fence(network).name().into(),
             false => Fence::Majority,
         }
     }
 
-    pub(super) fn forwards(self, vps: &Vps) -> Vec<VpsForward> {
-        let Some(own) = self.compute.forwards_of(vps.id) else { return Vec::new() };
-        let shown = |forward: &event::Forward| VpsForward {
+    pub(super) fn forwards(self, server: &Server) -> Vec<ServerForward> {
+        let Some(own) = self.compute.forwards_of(server.id) else { return Vec::new() };
+        let shown = |forward: &event::Forward| ServerForward {
             protocol: forward.protocol.name().into(),
             ports: forward.ports.to_string(),
             to_ports: forward.to_ports().to_string(),
             at: own.outside.address.to_string(),
             host: self.compute.forwarding_host(own).map(|host| self.host(host)),
             follows: own.host.is_none(),
-            closed: self.leads_to_closed_port(vps, *forward),
+            closed: self.leads_to_closed_port(server, *forward),
         };
         own.outside.forwards.iter().map(shown).collect()
     }
 
-    pub(super) fn unreachable(self, vps: &Vps) -> Option<Unreachable> {
-        let (address, cause) = self.compute.unreachable(vps)?;
-        let detail = unreachable_text(vps, address, cause);
+    pub(super) fn unreachable(self, server: &Server) -> Option<Unreachable> {
+        let (address, cause) = self.compute.unreachable(server)?;
+        let detail = unreachable_text(server, address, cause);
         Some(Unreachable { code: cause.name().into(), address: address.to_string(), detail })
     }
 
-    pub(super) fn move_warnings(self, vps: &Vps) -> Vec<MoveWarning> {
+    pub(super) fn move_warnings(self, server: &Server) -> Vec<MoveWarning> {
         self.compute
-            .move_warnings(vps)
+            .move_warnings(server)
             .into_iter()
             .map(|(warning, network)| MoveWarning {
                 code: warning.name().into(),
                 network: network.name.clone(),
-                detail: move_warning_text(*self, vps, warning, network),
+                detail: move_warning_text(*self, server, warning, network),
             })
             .collect()
     }
 
-    pub(crate) fn network(self, network: &event::VpsNetwork) -> VpsNetwork {
+    pub(crate) fn network(self, network: &event::ServerNetwork) -> ServerNetwork {
         let lacking = hosts_for_servers(self.views).filter_map(|host| {
             let trouble = self.compute.bridge_trouble(network, host)?;
             let detail = format!("host {} {trouble}", self.host_name(host));
@@ -145,7 +145,7 @@ impl ComputeView<'_> {
         let routing = self.compute.routing_of(network);
         let not_routing =
             hosts_for_servers(self.views).filter(|host| self.compute.lacks_route(*host, network));
-        VpsNetwork {
+        ServerNetwork {
             name: network.name.clone(),
             partition: network.partition.clone(),
             range: network.range.to_string(),
@@ -182,12 +182,12 @@ impl ComputeView<'_> {
 }
 
 /// What a server has come without; `None` if nothing.
-pub(crate) fn lost_reachability(vps: &Vps) -> Option<api_types::compute::LostReachability> {
+pub(crate) fn lost_reachability(server: &Server) -> Option<api_types::compute::LostReachability> {
     let words =
-        [forwards_lost_text(vps), names_lost_text(vps, &vps.lost.names)].into_iter().flatten();
-    (!vps.lost.is_empty()).then(|| api_types::compute::LostReachability {
-        forwards: vps.lost.outside().map(ToString::to_string),
-        names: vps.lost.names.clone(),
+        [forwards_lost_text(server), names_lost_text(server, &server.lost.names)].into_iter().flatten();
+    (!server.lost.is_empty()).then(|| api_types::compute::LostReachability {
+        forwards: server.lost.outside().map(ToString::to_string),
+        names: server.lost.names.clone(),
         details: words.map(|(text, command)| format!("{text}; {command}")).collect(),
     })
 }

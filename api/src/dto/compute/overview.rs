@@ -29,15 +29,15 @@ fn outlook(host: HostReadiness) -> HostOutlook {
 
 impl ComputeView<'_> {
     pub(crate) fn overview(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Overview {
-        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |vps| sees(rights, vps));
+        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| sees(rights, server));
         let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.outcomes).copied(), cluster);
         // The gaps about the death of a host come first.
         let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);
         let Readiness { hosts, backups, alerts, gaps, defaults, .. } =
             self.shown_readiness(found, cluster, rights);
-        let rows = self.rows(self.compute.servers().filter(|vps| sees(rights, vps)));
+        let rows = self.rows(self.compute.servers().filter(|server| sees(rights, server)));
         let down =
-            rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.vps.profile.partition);
+            rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.server.profile.partition);
         let overview = Overview {
             answers: Default::default(),
             health: health_of_rows(&rows, &failing_over),
@@ -75,8 +75,8 @@ impl ComputeView<'_> {
         rights: &Rights,
     ) -> HostUsage {
         let (mut death, capacity) = (forecast(self.hosting, cluster, host), self.compute.capacity_of(host));
-        death.outcomes.retain(|(vps, _)| sees(rights, vps));
-        let rows = self.rows(self.compute.servers_at(host).filter(|vps| sees(rights, vps)));
+        death.outcomes.retain(|(server, _)| sees(rights, server));
+        let rows = self.rows(self.compute.servers_at(host).filter(|server| sees(rights, server)));
         HostUsage {
             host: self.host(host),
             active: self.is_active(host),

@@ -1,31 +1,31 @@
 //! API responses about recovery points and backups, and warnings about servers that lack them.
 
-use api_types::compute::{CheckState, Point, PointCheck, VpsBackup, VpsExposure, VpsName};
+use api_types::compute::{CheckState, Point, PointCheck, ServerBackup, ServerExposure, ServerName};
 use log_format::event::{self, SnapshotPurpose};
-use log_format::ids::VpsId;
-use projections::decide::Vps;
+use log_format::ids::ServerId;
+use projections::decide::Server;
 
-use super::{ComputeView, vps_problem};
+use super::{ComputeView, server_problem};
 
 impl ComputeView<'_> {
     /// The server of a point, or the first of its former selves. A cluster that has found backups in
     /// a repository does not know which server was restored from which, but a restore keeps the
     /// name, the customer and the MAC address.
-    fn original_server_id(self, point: &event::RecoveryPoint) -> VpsId {
+    fn original_server_id(self, point: &event::RecoveryPoint) -> ServerId {
         let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|card| card.mac);
         let is_same = |other: &&event::RecoveryPoint| {
             mac(other) == mac(point)
                 && (&other.profile.name, &other.profile.partition)
                     == (&point.profile.name, &point.profile.partition)
         };
-        if self.compute.vps(point.vps).is_some() || mac(point).is_none() {
-            return point.vps;
+        if self.compute.server(point.server).is_some() || mac(point).is_none() {
+            return point.server;
         }
         self.compute
             .points()
             .filter(is_same)
             .min_by_key(|other| other.taken_at)
-            .map_or(point.vps, |first| first.vps)
+            .map_or(point.server, |first| first.server)
     }
 
     pub(crate) fn point(self, point: &event::RecoveryPoint) -> Point {
@@ -41,9 +41,9 @@ impl ComputeView<'_> {
         };
         Point {
             id: point.id.to_string(),
-            vps: VpsName::new(point.vps, &self.compute.subject_of(point).name),
-            vps_exists: self.compute.vps(point.vps).is_some(),
-            original_vps_id: self.compute.original_of(self.original_server_id(point)).to_string(),
+            server: ServerName::new(point.server, &self.compute.subject_of(point).name),
+            server_exists: self.compute.server(point.server).is_some(),
+            original_server_id: self.compute.original_of(self.original_server_id(point)).to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.purpose.name().into(),
             keeper: purpose,
@@ -77,23 +77,23 @@ impl ComputeView<'_> {
         Some(PointCheck {
             state,
             at: last.map(|check| check.at.into()),
-            problem: last.and_then(|check| check.problem.as_ref()).map(vps_problem),
+            problem: last.and_then(|check| check.problem.as_ref()).map(server_problem),
         })
     }
 
-    pub(super) fn newest_backup(self, vps: &Vps) -> Option<VpsBackup> {
-        let newest = self.backups(vps).next_back()?;
+    pub(super) fn newest_backup(self, server: &Server) -> Option<ServerBackup> {
+        let newest = self.backups(server).next_back()?;
         let check =
-            self.backups(vps).filter_map(|point| self.compute.restore_test_of(point)).max_by_key(|check| check.at);
-        Some(VpsBackup {
+            self.backups(server).filter_map(|point| self.compute.restore_test_of(point)).max_by_key(|check| check.at);
+        Some(ServerBackup {
             taken_at: newest.taken_at.into(),
             checked_at: check.map(|check| check.at.into()),
             passed: check.map(|check| check.problem.is_none()),
         })
     }
 
-    pub(super) fn exposure(self, vps: &Vps) -> Option<VpsExposure> {
-        let gap = self.compute.protection_gap(vps)?;
-        Some(VpsExposure { code: gap.name().into(), detail: self.gap_text(&gap) })
+    pub(super) fn exposure(self, server: &Server) -> Option<ServerExposure> {
+        let gap = self.compute.protection_gap(server)?;
+        Some(ServerExposure { code: gap.name().into(), detail: self.gap_text(&gap) })
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use api_types::compute::{
-    OtherPorts, PortVisitor, PortVisitors, VisitedPort, VpsPortRule, VpsPortRules, VpsPortVisits, VpsPorts,
+    OtherPorts, PortVisitor, PortVisitors, VisitedPort, ServerPortRule, ServerPortRules, ServerPortVisits, ServerPorts,
 };
 use engine_protocol::{PortVisit, PortVisits};
 use log_format::event::{Forward, InboundPorts, OpenTo, PortRule, Protocol};
-use projections::decide::Vps;
+use projections::decide::Server;
 use projections::plan::inbound::sip_ports;
 
 use super::ComputeView;
@@ -21,17 +21,17 @@ const FIRST_AUDIO_PORT: u16 = 1_024;
 
 impl ComputeView<'_> {
     /// Whether a forward leads to a closed port that serves no calls, as far as its number tells.
-    pub(super) fn leads_to_closed_port(self, vps: &Vps, forward: Forward) -> bool {
+    pub(super) fn leads_to_closed_port(self, server: &Server, forward: Forward) -> bool {
         let port = forward.to_port;
-        let sip = sip_ports(&self.views.settings.current().sip_ports, &vps.profile);
+        let sip = sip_ports(&self.views.settings.current().sip_ports, &server.profile);
         let is_for_calls = (forward.protocol == Protocol::Udp && FIRST_AUDIO_PORT <= port)
             || sip.iter().any(|range| range.has(port));
-        !is_for_calls && vps.profile.ports().open_to(forward.protocol, port).is_empty()
+        !is_for_calls && server.profile.ports().open_to(forward.protocol, port).is_empty()
     }
 }
 
 /// The rules by port. Two that differ only in their protocol are shown as one.
-pub(super) fn port_rules(stored: &InboundPorts) -> VpsPortRules {
+pub(super) fn port_rules(stored: &InboundPorts) -> ServerPortRules {
     let has_twin = |rule: &PortRule| {
         let is_twin = |other: &PortRule| other.ports == rule.ports && other.from == rule.from;
         stored.rules.iter().any(|other| other.protocol != rule.protocol && is_twin(other))
@@ -39,7 +39,7 @@ pub(super) fn port_rules(stored: &InboundPorts) -> VpsPortRules {
     let mut sorted = Vec::from_iter(&stored.rules);
     sorted.retain(|rule| rule.protocol == Protocol::Tcp || !has_twin(rule));
     sorted.sort_by_key(|rule| rule.ports);
-    let shown = |rule: &PortRule| VpsPortRule {
+    let shown = |rule: &PortRule| ServerPortRule {
         ports: if has_twin(rule) {
             rule.ports.to_string()
         } else {
@@ -48,19 +48,19 @@ pub(super) fn port_rules(stored: &InboundPorts) -> VpsPortRules {
         from: rule.from.iter().map(OpenTo::to_string).collect(),
     };
     let others = if stored.closes_others { OtherPorts::Closed } else { OtherPorts::Open };
-    VpsPortRules { rules: sorted.into_iter().map(shown).collect(), others }
+    ServerPortRules { rules: sorted.into_iter().map(shown).collect(), others }
 }
 
-pub(crate) fn vps_ports(stored: &InboundPorts, seen: Option<&PortVisits>) -> VpsPorts {
-    let VpsPortRules { rules, others } = port_rules(stored);
-    VpsPorts { rules, others, visits: seen.map(|seen| port_visits(stored, seen)) }
+pub(crate) fn server_ports(stored: &InboundPorts, seen: Option<&PortVisits>) -> ServerPorts {
+    let ServerPortRules { rules, others } = port_rules(stored);
+    ServerPorts { rules, others, visits: seen.map(|seen| port_visits(stored, seen)) }
 }
 
 pub(crate) const fn protocol_of_visit(visit: &PortVisit) -> Protocol {
     if visit.is_udp { Protocol::Udp } else { Protocol::Tcp }
 }
 
-fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> VpsPortVisits {
+fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> ServerPortVisits {
     let mut by_port: BTreeMap<(u16, Protocol), Vec<&PortVisit>> = BTreeMap::new();
     for visit in &seen.visits {
         by_port.entry((visit.port, protocol_of_visit(visit))).or_default().push(visit);
@@ -79,7 +79,7 @@ fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> VpsPortVisits {
     let partial = seen.is_partial || MAX_PORTS < ports.len();
     ports.truncate(MAX_PORTS);
     let phones = seen.phones.iter().map(ToString::to_string).collect();
-    VpsPortVisits { watched_seconds: seen.watched_seconds, ports, partial, phones }
+    ServerPortVisits { watched_seconds: seen.watched_seconds, ports, partial, phones }
 }
 
 fn visitors(visits: &[&PortVisit], is_refused: bool) -> PortVisitors {

@@ -3,7 +3,7 @@
 use api_types::compute::{
     Amounts, ClusterCapacity, HostCapacity, PartitionLimits, PartitionQuotas, PartitionState,
 };
-use log_format::event::{PartitionDescribed, Resource, VpsOption};
+use log_format::event::{PartitionDescribed, Resource, ServerOption};
 use log_format::ids::HostId;
 
 use super::customer::partition_contents;
@@ -33,10 +33,10 @@ impl ComputeView<'_> {
             name: partition.to_owned(),
             id: self.compute.usage().customer_named(partition).map_or(0, |customer| customer.id),
             limits: PartitionLimits {
-                processes: VpsOption::processes(limits.options()).copied(),
-                swap_bytes: VpsOption::swap_bytes(limits.options()).and_then(|swap| swap.0),
-                io_mbps: VpsOption::io_mbps(limits.options()).copied(),
-                bandwidth_mbps: VpsOption::bandwidth_mbps(limits.options()).copied(),
+                processes: ServerOption::processes(limits.options()).copied(),
+                swap_bytes: ServerOption::swap_bytes(limits.options()).and_then(|swap| swap.0),
+                io_mbps: ServerOption::io_mbps(limits.options()).copied(),
+                bandwidth_mbps: ServerOption::bandwidth_mbps(limits.options()).copied(),
             },
             quota: amounts(|resource| self.compute.quota(partition, resource)),
             used: amounts(used).unwrap_or_default(),
@@ -100,7 +100,7 @@ impl ComputeView<'_> {
             let capacity = self.compute.capacity_of(host);
             HostCapacity {
                 host: self.host(host),
-                servers: self.compute.servers().filter(|vps| vps.place.host == host).count(),
+                servers: self.compute.servers().filter(|server| server.place.host == host).count(),
                 processors: capacity.map(|capacity| capacity.processors),
                 memory_bytes: capacity.map(|capacity| capacity.memory_bytes),
                 booked_memory_bytes: self.compute.booked_memory(host),

@@ -3,12 +3,12 @@
 use api_types::Time;
 use api_types::compute::{
     AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, LeftToMajority, Readiness, ReadinessGap,
-    SafetyDefaults, ServerProof, ServerSurvival, SurvivalFate, VpsSafety,
+    SafetyDefaults, ServerProof, ServerSurvival, SurvivalFate, ServerSafety,
 };
 use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, PhonesBack, Privilege};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::cluster_view::ClusterView;
-use projections::decide::{DefaultsChange, Rights, EffectiveDefaults, Survival, Vps};
+use projections::decide::{DefaultsChange, Rights, EffectiveDefaults, Survival, Server};
 use projections::readiness::{
     self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
 };
@@ -16,12 +16,12 @@ use projections::readiness::{
 use super::ComputeView;
 
 /// Whether a caller may know of a server.
-pub(crate) fn sees(rights: &Rights, vps: &Vps) -> bool {
-    rights.has(Privilege::VpsRead) && rights.reaches(&vps.profile.partition)
+pub(crate) fn sees(rights: &Rights, server: &Server) -> bool {
+    rights.has(Privilege::ServerRead) && rights.reaches(&server.profile.partition)
 }
 
-fn names<'a>(servers: impl Iterator<Item = &'a Vps>) -> Vec<String> {
-    let mut names = Vec::from_iter(servers.map(|vps| vps.profile.name.clone()));
+fn names<'a>(servers: impl Iterator<Item = &'a Server>) -> Vec<String> {
+    let mut names = Vec::from_iter(servers.map(|server| server.profile.name.clone()));
     names.sort();
     names
 }
@@ -38,25 +38,25 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
 
 impl ComputeView<'_> {
     pub(crate) fn readiness(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Readiness {
-        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |vps| sees(rights, vps));
-        let left = readiness::left_to_majority(self.hosting, |vps| sees(rights, vps));
+        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| sees(rights, server));
+        let left = readiness::left_to_majority(self.hosting, |server| sees(rights, server));
         let left = left.into_iter().map(|(reason, servers)| LeftToMajority {
             reason: reason.name.into(),
             servers: names(servers.into_iter()),
             detail: reason.detail,
             command: reason.command,
         });
-        let suffers = |vps: &&Vps| {
-            let longest = self.health_of(vps).and_then(|health| health.service.longest_registration_seconds);
-            sees(rights, vps)
+        let suffers = |server: &&Server| {
+            let longest = self.health_of(server).and_then(|health| health.service.longest_registration_seconds);
+            sees(rights, server)
                 && longest.is_some_and(|seconds| PhonesBack::WAIT.as_secs() < seconds.into())
-                && self.compute.replicas(vps).next().is_some()
+                && self.compute.replicas(server).next().is_some()
         };
         let long_registrations = names(self.compute.servers().filter(suffers));
         Readiness {
             left_to_majority: left.collect(),
             long_registrations,
-            open_to_fraud: self.open_to_fraud(|vps| sees(rights, vps)),
+            open_to_fraud: self.open_to_fraud(|server| sees(rights, server)),
             ..self.shown_readiness(found, cluster, rights)
         }
     }
@@ -69,7 +69,7 @@ impl ComputeView<'_> {
     ) -> Readiness {
         let readiness::Readiness { hosts, backups, alerts, gaps } = found;
         let those = |is_so: fn(&BackedUp<'_>) -> bool| {
-            names(backups.iter().filter(|own| is_so(own)).map(|own| own.vps))
+            names(backups.iter().filter(|own| is_so(own)).map(|own| own.server))
         };
         let gap = |gap: &Gap<'_>| ReadinessGap {
             kind: gap.kind.name().into(),
@@ -80,8 +80,8 @@ impl ComputeView<'_> {
         let mut hosts = Vec::from_iter(hosts.iter().map(|host| self.host_readiness(host, cluster)));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
         let proof = |own: &BackedUp<'_>| ServerProof {
-            name: own.vps.profile.name.clone(),
-            proven_at: own.vps.backup_tested_at().map(Time::from),
+            name: own.server.profile.name.clone(),
+            proven_at: own.server.backup_tested_at().map(Time::from),
         };
         let mut proofs =
             Vec::from_iter(backups.iter().filter(|own| own.state != BackupState::None).map(proof));
@@ -118,12 +118,12 @@ impl ComputeView<'_> {
 
     pub(super) fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
         let servers =
-            Vec::from_iter(host.outcomes.iter().map(|(vps, outcome)| {
-                self.survival(vps, *outcome, host.gap_of(self.hosting, cluster, vps, *outcome))
+            Vec::from_iter(host.outcomes.iter().map(|(server, outcome)| {
+                self.survival(server, *outcome, host.gap_of(self.hosting, cluster, server, *outcome))
             }));
         let those = |outcome: SurvivalFate| {
             let with_outcome = host.outcomes.iter().zip(&servers).filter(|(_, own)| own.fate == outcome);
-            names(with_outcome.map(|((vps, _), _)| *vps))
+            names(with_outcome.map(|((server, _), _)| *server))
         };
         HostReadiness {
             id: host.host.to_string(),
@@ -138,15 +138,15 @@ impl ComputeView<'_> {
         }
     }
 
-    pub(crate) fn survival_of(self, vps: &Vps, cluster: &ClusterView) -> Option<ServerSurvival> {
-        let outcomes = forecast(self.hosting, cluster, vps.place.host).outcomes;
-        let (_, outcome) = outcomes.into_iter().find(|(other, _)| other.id == vps.id)?;
-        Some(self.survival(vps, outcome, gap_of_outcome(self.hosting, cluster, vps, outcome)))
+    pub(crate) fn survival_of(self, server: &Server, cluster: &ClusterView) -> Option<ServerSurvival> {
+        let outcomes = forecast(self.hosting, cluster, server.place.host).outcomes;
+        let (_, outcome) = outcomes.into_iter().find(|(other, _)| other.id == server.id)?;
+        Some(self.survival(server, outcome, gap_of_outcome(self.hosting, cluster, server, outcome)))
     }
 
-    fn survival(self, vps: &Vps, outcome: Survival<'_>, gap: Option<GapKind>) -> ServerSurvival {
+    fn survival(self, server: &Server, outcome: Survival<'_>, gap: Option<GapKind>) -> ServerSurvival {
         ServerSurvival {
-            name: vps.profile.name.clone(),
+            name: server.profile.name.clone(),
             fate: match outcome {
                 Survival::FailsOver(_) => SurvivalFate::FailsOver,
                 Survival::NeedsPerson(..) => SurvivalFate::NeedsPerson,
@@ -169,25 +169,25 @@ impl ComputeView<'_> {
 
     pub(crate) fn defaults_effect(self, change: &DefaultsChange, rights: &Rights) -> DefaultsEffect {
         let (after, is_chosen) = (self.compute.defaults_after(change), self.defaults().chosen);
-        let seen = self.compute.servers().filter(|vps| sees(rights, vps));
-        let servers = Vec::from_iter(seen.map(|vps| (vps, self.compute.safety_under(&after, vps))));
-        let changes = |has: fn(&Vps, &EffectiveDefaults) -> bool, gains: bool| {
+        let seen = self.compute.servers().filter(|server| sees(rights, server));
+        let servers = Vec::from_iter(seen.map(|server| (server, self.compute.safety_under(&after, server))));
+        let changes = |has: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
             let changed =
-                servers.iter().filter(|(vps, new)| has(vps, new) == gains && has(vps, &vps.safety) != gains);
-            names(changed.map(|(vps, _)| *vps))
+                servers.iter().filter(|(server, new)| has(server, new) == gains && has(server, &server.safety) != gains);
+            names(changed.map(|(server, _)| *server))
         };
-        let is_copied = |_: &Vps, safety: &EffectiveDefaults| safety.copies.is_some();
-        let fails_over = |vps: &Vps, safety: &EffectiveDefaults| {
+        let is_copied = |_: &Server, safety: &EffectiveDefaults| safety.copies.is_some();
+        let fails_over = |server: &Server, safety: &EffectiveDefaults| {
             safety.copies.is_some()
-                && vps.profile.failover().mode().unwrap_or(safety.failover) == FailoverMode::Automatic
+                && server.profile.failover().mode().unwrap_or(safety.failover) == FailoverMode::Automatic
         };
-        let is_backed_up = |vps: &Vps, safety: &EffectiveDefaults| {
-            safety.backups.is_some() && vps.profile.exclusion != BackupExclusion::Always
+        let is_backed_up = |server: &Server, safety: &EffectiveDefaults| {
+            safety.backups.is_some() && server.profile.exclusion != BackupExclusion::Always
         };
         let proofs = |gains: bool| {
             let is_so =
                 after.restore_test_minutes.is_some() == gains && self.compute.restore_test_cycle().is_some() != gains;
-            names(servers.iter().map(|(vps, _)| *vps).filter(|vps| is_so && !vps.backup_tests.is_empty()))
+            names(servers.iter().map(|(server, _)| *server).filter(|server| is_so && !server.backup_tests.is_empty()))
         };
         DefaultsEffect {
             log_index: None,
@@ -206,35 +206,35 @@ impl ComputeView<'_> {
 
     /// It names only those of the other servers that belong to the same customer, or to any for a
     /// caller who reaches all.
-    pub(crate) fn safety(self, vps: &Vps, reaches_all: bool) -> VpsSafety {
-        let is_known = |other: &&Vps| reaches_all || other.profile.partition == vps.profile.partition;
+    pub(crate) fn safety(self, server: &Server, reaches_all: bool) -> ServerSafety {
+        let is_known = |other: &&Server| reaches_all || other.profile.partition == server.profile.partition;
         let others =
-            |ids: &[VpsId]| names(ids.iter().filter_map(|id| self.compute.vps(*id)).filter(is_known));
+            |ids: &[ServerId]| names(ids.iter().filter_map(|id| self.compute.server(*id)).filter(is_known));
         let plans = Vec::from_iter(
             self.compute
-                .plans_of(vps)
-                .filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, vps)),
+                .plans_of(server)
+                .filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, server)),
         );
         let to_hosts = || plans.iter().filter(|plan| plan.schedule.destination.is_host());
         let mode =
-            to_hosts().map(|plan| plan.failover_of(vps)).min_by_key(|mode| *mode != FailoverMode::Automatic);
+            to_hosts().map(|plan| plan.failover_of(server)).min_by_key(|mode| *mode != FailoverMode::Automatic);
         let dataset =
             |to: &Destination| if let Destination::Dataset(name) = to { Some(name.clone()) } else { None };
-        VpsSafety {
-            copy_every: vps.profile.copy_every().to_string(),
-            failover: vps.profile.failover().name().into(),
-            backup: vps.profile.backup().to_string(),
-            apart_from: others(vps.profile.apart_from()),
-            together_with: others(vps.profile.together_with()),
-            copied_every_minutes: to_hosts().map(|plan| plan.cycle_of(vps)).min(),
+        ServerSafety {
+            copy_every: server.profile.copy_every().to_string(),
+            failover: server.profile.failover().name().into(),
+            backup: server.profile.backup().to_string(),
+            apart_from: others(server.profile.apart_from()),
+            together_with: others(server.profile.together_with()),
+            copied_every_minutes: to_hosts().map(|plan| plan.cycle_of(server)).min(),
             taken_over: self
                 .compute
-                .is_shared(&vps.place)
-                .then(|| vps.shared_failover())
+                .is_shared(&server.place)
+                .then(|| server.shared_failover())
                 .or(mode)
                 .map(|mode| mode.name().into()),
             backed_up_in: plans.iter().filter_map(|plan| dataset(&plan.schedule.destination)).collect(),
-            backup_proven_at: vps.backup_tested_at().map(Time::from),
+            backup_proven_at: server.backup_tested_at().map(Time::from),
         }
     }
 }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use api_types::Time;
 use api_types::compute::{
-    Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, Slot, VpsName,
+    Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, Slot, ServerName,
 };
 use log_format::event::{self, Destination, JobKind, Selection, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 
-use super::{ComputeView, escape_for_display, site_of, transfer_rate, vps_problem};
+use super::{ComputeView, escape_for_display, site_of, transfer_rate, server_problem};
 
 /// How far into the future a job's upcoming runs are listed.
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
@@ -19,15 +19,15 @@ const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 impl ComputeView<'_> {
     fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
         let seen =
-            self.compute.servers().filter(|vps| plan.selects(vps) && rights.reaches(&vps.profile.partition));
-        seen.filter(|vps| self.compute.has_outdated_volume(vps.id))
-            .map(|vps| vps.profile.name.clone())
+            self.compute.servers().filter(|server| plan.selects(server) && rights.reaches(&server.profile.partition));
+        seen.filter(|server| self.compute.has_outdated_volume(server.id))
+            .map(|server| server.profile.name.clone())
             .collect()
     }
 
     fn only_target(self, plan: &ScheduleState) -> Option<HostId> {
-        let own = self.compute.servers().filter(|vps| plan.selects(vps));
-        let mut hosts = own.filter_map(|vps| self.compute.copy_host(plan, vps));
+        let own = self.compute.servers().filter(|server| plan.selects(server));
+        let mut hosts = own.filter_map(|server| self.compute.copy_host(plan, server));
         hosts.next().filter(|first| hosts.all(|host| host == *first))
     }
 
@@ -49,9 +49,9 @@ impl ComputeView<'_> {
             }
             Selection::Listed(_) => (SelectionKind::Listed, None),
         };
-        let mut servers: Vec<_> = self.compute.servers().filter(|vps| plan.selects(vps)).collect();
-        servers.retain(|vps| rights.reaches(&vps.profile.partition));
-        servers.sort_by_key(|vps| &vps.profile.name);
+        let mut servers: Vec<_> = self.compute.servers().filter(|server| plan.selects(server)).collect();
+        servers.retain(|server| rights.reaches(&server.profile.partition));
+        servers.sort_by_key(|server| &server.profile.name);
         let took = plan
             .runs
             .iter()
@@ -74,7 +74,7 @@ impl ComputeView<'_> {
             dataset,
             selection,
             partition,
-            vps: servers.iter().map(|vps| VpsName::new(vps.id, &vps.profile.name)).collect(),
+            servers: servers.iter().map(|server| ServerName::new(server.id, &server.profile.name)).collect(),
             enabled: schedule.is_enabled,
             every_minutes: schedule.cycle_minutes,
             at: (MIN_CYCLE_WITH_START_TIME <= schedule.cycle_minutes)
@@ -180,11 +180,11 @@ impl ComputeView<'_> {
                 open: state.is_open,
                 with_state: state.repository.keeps_state,
                 state_backed_up_at: state.state_at.map(Time::from),
-                problem: state.problem.as_ref().map(vps_problem),
+                problem: state.problem.as_ref().map(server_problem),
                 never_delete: state.never_deletes,
                 refuses_removal: state.refuses_removal,
                 verified_at: state.checks.times.passed_at.map(Time::from),
-                damage: state.checks.damage().map(vps_problem),
+                damage: state.checks.damage().map(server_problem),
             }),
         }
     }

@@ -3,26 +3,26 @@
 use api_types::Time;
 use api_types::compute::{
     self as dto, CheckState, PairingState, Site, SiteNetwork, SitePoint, SitePoints, SiteServer,
-    TakeoverChange, VpsName,
+    TakeoverChange, ServerName,
 };
 use log_format::event::{self, SiteRole, SourcePolicy};
-use log_format::ids::VpsId;
-use projections::decide::{SiteState, Vps};
+use log_format::ids::ServerId;
+use projections::decide::{SiteState, Server};
 
-use super::{ComputeView, escape_for_display, site_of, vps_problem};
+use super::{ComputeView, escape_for_display, site_of, server_problem};
 use crate::ports::{PointAtSite, SiteInventory};
 
 /// Compares a server with its settings at the source; `None` if it has kept them all.
-pub(crate) fn takeover_change(theirs: &event::VpsSpec, vps: &Vps) -> Option<TakeoverChange> {
-    let own = &vps.profile;
+pub(crate) fn takeover_change(theirs: &event::ServerSpec, server: &Server) -> Option<TakeoverChange> {
+    let own = &server.profile;
     let lost_mac = |card: &&event::Nic| own.nics.iter().all(|kept| kept.mac != card.mac);
     let lost = theirs.addresses().filter(|old| !own.has_address(old.address));
-    let unchanged = TakeoverChange { vps: VpsName::new(vps.id, &own.name), ..TakeoverChange::default() };
+    let unchanged = TakeoverChange { server: ServerName::new(server.id, &own.name), ..TakeoverChange::default() };
     let change = TakeoverChange {
         former_name: (theirs.name != own.name).then(|| theirs.name.clone()),
         former_mac: theirs.nics.iter().find(lost_mac).map(|card| card.mac.to_string()),
         former_addresses: lost.map(|old| old.address.to_string()).collect(),
-        vps: unchanged.vps.clone(),
+        server: unchanged.server.clone(),
     };
     (change != unchanged).then_some(change)
 }
@@ -40,23 +40,23 @@ impl<'a> ComputeView<'a> {
     fn target(self, state: &SiteState, address: &str) -> Site {
         let name = &state.site.name;
         let plans = || self.compute.plans().filter(|plan| site_of(plan) == Some(name));
-        let sent_at = |vps: &Vps| self.compute.last_sent_to(name, vps.id).map(|point| point.taken_at);
-        let is_there = |vps: &Vps| self.compute.taken_over_by(vps.id).is_some_and(|away| away.site == *name);
-        let is_concerned = |vps: &&Vps| {
-            is_there(vps) || sent_at(vps).is_some() || plans().any(|plan| self.compute.copies(plan, vps))
+        let sent_at = |server: &Server| self.compute.last_sent_to(name, server.id).map(|point| point.taken_at);
+        let is_there = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| away.site == *name);
+        let is_concerned = |server: &&Server| {
+            is_there(server) || sent_at(server).is_some() || plans().any(|plan| self.compute.copies(plan, server))
         };
-        let servers = self.compute.servers().filter(is_concerned).map(|vps| SiteServer {
-            id: vps.id.to_string(),
-            name: vps.profile.name.clone(),
-            newest_point_at: sent_at(vps).map(Time::from),
-            taken_over: is_there(vps),
+        let servers = self.compute.servers().filter(is_concerned).map(|server| SiteServer {
+            id: server.id.to_string(),
+            name: server.profile.name.clone(),
+            newest_point_at: sent_at(server).map(Time::from),
+            taken_over: is_there(server),
             ..SiteServer::default()
         });
         Site {
             name: name.clone(),
             role: dto::SiteRole::Target,
             state: if state.problem.is_some() { PairingState::Unreachable } else { PairingState::Connected },
-            problem: state.problem.as_ref().map(|(_, problem)| vps_problem(problem)),
+            problem: state.problem.as_ref().map(|(_, problem)| server_problem(problem)),
             problem_since: state.problem.as_ref().map(|(since, _)| Time::from(*since)),
             address: Some(escape_for_display(address)),
             jobs: plans().map(|plan| plan.schedule.name.clone()).collect(),
@@ -94,16 +94,16 @@ impl<'a> ComputeView<'a> {
     fn server_of_source(self, newest: &event::RecoveryPoint, policy: &SourcePolicy) -> SiteServer {
         let theirs = self.compute.spec_at_source(newest);
         let lost = self.compute.lost_in_takeover(&theirs, policy);
-        let (points, here) = (|| self.compute.points_from_site(newest.vps), self.compute.vps(newest.vps));
-        let reported = self.compute.reported_state_of(newest.vps);
+        let (points, here) = (|| self.compute.points_from_site(newest.server), self.compute.server(newest.server));
+        let reported = self.compute.reported_state_of(newest.server);
         SiteServer {
-            id: newest.vps.to_string(),
+            id: newest.server.to_string(),
             name: theirs.name,
             would_lose: (!lost.is_empty()).then(|| lost.to_string()),
             newest_point_at: Some(newest.taken_at.into()),
             points: Some(points().count()),
             taken_over: here.is_some(),
-            running_as: here.map(|vps| vps.profile.name.clone()),
+            running_as: here.map(|server| server.profile.name.clone()),
             check: points().rev().find_map(|point| self.restore_test_result(point)),
             at_source: reported.map(|reported| reported.state.name().into()),
             customer: reported.and_then(|reported| reported.settings.as_ref()).map(|own| own.customer.clone()),
@@ -127,13 +127,13 @@ impl<'a> ComputeView<'a> {
 
     /// The recovery points that this cluster keeps of a source.
     pub(crate) fn points_of_source(self, source: &str, policy: &SourcePolicy) -> SitePoints {
-        let of_server = |(vps, _): (VpsId, _)| self.compute.held_points(vps, policy);
+        let of_server = |(server, _): (ServerId, _)| self.compute.held_points(server, policy);
         let mut held = Vec::from_iter(self.compute.servers_of_source(source).flat_map(of_server));
         held.sort_by_key(|(point, _)| point.taken_at);
         let items = held.iter().rev().map(|(point, until)| SitePoint {
             id: point.id.to_string(),
             site: source.to_owned(),
-            vps: VpsName::new(point.vps, &self.compute.spec_at_source(point).name),
+            server: ServerName::new(point.server, &self.compute.spec_at_source(point).name),
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: Time::from(*until),
@@ -147,14 +147,14 @@ impl<'a> ComputeView<'a> {
     pub(crate) fn points_at_target(self, target: &str, inventory: SiteInventory) -> SitePoints {
         let SiteInventory { quota_bytes, used_bytes, mut points } = inventory;
         points.sort_by_key(|point| point.taken_at);
-        let name = |point: &PointAtSite| match self.compute.vps(point.vps) {
-            Some(vps) => vps.profile.name.clone(),
+        let name = |point: &PointAtSite| match self.compute.server(point.server) {
+            Some(server) => server.profile.name.clone(),
             None => escape_for_display(&format!("{:.64}", point.name)),
         };
         let items = points.iter().rev().map(|point| SitePoint {
             id: point.id.to_string(),
             site: target.to_owned(),
-            vps: VpsName::new(point.vps, &name(point)),
+            server: ServerName::new(point.server, &name(point)),
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: point.held_until.into(),

@@ -44,7 +44,7 @@ impl ComputeView<'_> {
                 .iter()
                 .map(|pool| escape_for_display(&pool.name))
                 .collect(),
-            servers: self.compute.servers().filter(|vps| vps.place.host == host).count(),
+            servers: self.compute.servers().filter(|server| server.place.host == host).count(),
         }
     }
 

@@ -2,26 +2,26 @@
 
 use api_types::Time;
 use api_types::compute::{
-    IdleWait, NewSipAccount, PhonesBack, SyncKind, TaskKind, TaskState, TaskWait, TransferRate, VpsCreated,
-    VpsName, VpsStop, VpsTask, VpsTaskStarted, WaitCode,
+    IdleWait, NewSipAccount, PhonesBack, SyncKind, TaskKind, TaskState, TaskWait, TransferRate, ServerCreated,
+    ServerName, ServerStop, Task, StartedTask, WaitCode,
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
 use log_format::event::{self, JobKind, JobOutcome, Limiter, Output, PoolChange, Rate, Step};
 use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 use projections::read::actor_name;
 
-use super::vps::vps_stop;
-use super::{ComputeView, cause, escape_for_display, vps_problem};
+use super::server::server_stop;
+use super::{ComputeView, cause, escape_for_display, server_problem};
 
 /// The warning shown for a transfer whose rate is low.
 const LOW_RATE_WARNING: &str = "Replication transfer rate low.";
 /// Transfers shorter than this get no low-rate warning, since they delay nothing.
 const MIN_MILLIS_FOR_RATE_WARNING: u64 = 2_000;
 
-pub(crate) fn vps_created(started: VpsTaskStarted, accounts: Vec<SipAccount>) -> VpsCreated {
+pub(crate) fn server_created(started: StartedTask, accounts: Vec<SipAccount>) -> ServerCreated {
     let echo_number = accounts.first().map(|_| ECHO_NUMBER.to_owned());
     let shown = |SipAccount { number, password }| NewSipAccount { number, password: password.0 };
-    VpsCreated { started, accounts: accounts.into_iter().map(shown).collect(), echo_number }
+    ServerCreated { started, accounts: accounts.into_iter().map(shown).collect(), echo_number }
 }
 
 pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
@@ -43,7 +43,7 @@ pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
 }
 
 impl<'a> ComputeView<'a> {
-    pub(crate) fn task(self, job: &Job) -> VpsTask {
+    pub(crate) fn task(self, job: &Job) -> Task {
         let progress = self.progress.iter().find(|(id, _)| *id == job.id && job.end.is_none());
         let (progress, profile) = (progress.map(|(_, progress)| progress), job.profile.as_ref());
         let transfer = job.transfers().max_by_key(|transfer| transfer.rate.bytes);
@@ -56,7 +56,7 @@ impl<'a> ComputeView<'a> {
         let (wait, waits_for) = self.waiting_reason(job).unzip();
         let fallback_reason =
             transfer.and_then(|transfer| transfer.fallback.as_deref()).map(escape_for_display);
-        VpsTask {
+        Task {
             id: job.id.to_string(),
             kind: if job.is_failback() { TaskKind::SiteFailback } else { job.work.name().into() },
             state: job.end.as_ref().map_or(TaskState::Running, |(_, ending)| ending.name().into()),
@@ -65,7 +65,7 @@ impl<'a> ComputeView<'a> {
             automatic: job.is_failover(),
             leaves_volume: leaves_volume(job),
             kept_until: self.kept_until(job),
-            vps: self.task_server(job),
+            server: self.task_server(job),
             image: job.image_name().map(str::to_owned),
             label: job.label().map(str::to_owned),
             address: addresses().next(),
@@ -103,7 +103,7 @@ impl<'a> ComputeView<'a> {
             answers_strangers: answers_unknown_sources(job).filter(|_| self.compute.knows_phones_way()),
             check: self.point_made_by(job).and_then(|point| self.restore_test_result(point)),
             mac_held_by: job.mac_held_by.clone(),
-            problem: failure.map(vps_problem),
+            problem: failure.map(server_problem),
             by: actor_name(&job.by),
             cancelled_by,
             started_at: job.started_at.into(),
@@ -115,16 +115,16 @@ impl<'a> ComputeView<'a> {
     /// The recovery point or the backup that a task of a run has made.
     fn point_made_by(self, job: &Job) -> Option<&'a event::RecoveryPoint> {
         job.run().and_then(|_| match job.repository {
-            Some(_) => self.compute.points_of(job.vps()?).iter().find(|point| point.id == job.point()),
-            None => self.compute.point(job.vps()?, job.point(), job.work.target()?),
+            Some(_) => self.compute.points_of(job.server()?).iter().find(|point| point.id == job.point()),
+            None => self.compute.point(job.server()?, job.point(), job.work.target()?),
         })
     }
 
     /// The server that a task works on, under its current name if the server still exists.
-    fn task_server(self, job: &Job) -> Option<VpsName> {
+    fn task_server(self, job: &Job) -> Option<ServerName> {
         let subject = job.subject.as_ref()?;
-        let name = self.compute.vps(subject.id).map_or(&subject.name, |vps| &vps.profile.name);
-        Some(VpsName::new(subject.id, name))
+        let name = self.compute.server(subject.id).map_or(&subject.name, |server| &server.profile.name);
+        Some(ServerName::new(subject.id, name))
     }
 
     /// Why a running task makes no progress, if the cluster's state shows a reason.
@@ -145,15 +145,15 @@ impl<'a> ComputeView<'a> {
     /// The count in the log, or else that of the server's host while the phones are awaited.
     pub(super) fn phones_back(self, job: &Job) -> Option<PhonesBack> {
         let so_far = || {
-            let vps = self.compute.vps(job.vps()?).filter(|_| self.compute.awaits_phones(job, self.now))?;
-            self.health_of(vps).filter(|seen| seen.log_since == vps.condition.1)?.service.phones_back.clone()
+            let server = self.compute.server(job.server()?).filter(|_| self.compute.awaits_phones(job, self.now))?;
+            self.health_of(server).filter(|seen| seen.log_since == server.condition.1)?.service.phones_back.clone()
         };
         job.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| 0 < count.phones)
     }
 
     pub(super) fn idle_wait(self, job: &Job) -> Option<IdleWait> {
         let deadline = job.deadline.filter(|_| job.awaits_idle())?.into();
-        let seen = job.vps().and_then(|id| self.health_of(self.compute.vps(id)?));
+        let seen = job.server().and_then(|id| self.health_of(self.compute.server(id)?));
         Some(IdleWait { deadline, calls: seen.and_then(|seen| seen.service.calls) })
     }
 }
@@ -200,8 +200,8 @@ fn uploaded_bytes(job: &Job) -> Option<u64> {
     if let Output::Uploaded(bytes) = job.output_of(Step::Upload)? { Some(*bytes) } else { None }
 }
 
-fn stop_result(output: &Output) -> Option<VpsStop> {
-    if let Output::Stopped(stop) = output { Some(vps_stop(*stop)) } else { None }
+fn stop_result(output: &Output) -> Option<ServerStop> {
+    if let Output::Stopped(stop) = output { Some(server_stop(*stop)) } else { None }
 }
 
 fn fenced_clients(job: &Job) -> Vec<String> {

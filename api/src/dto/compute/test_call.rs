@@ -1,16 +1,16 @@
 //! API responses about test calls.
 
-use api_types::compute::{TestCall, TestCallMode, VpsTestCalls};
+use api_types::compute::{TestCall, TestCallMode, ServerTestCalls};
 use log_format::event::TestCallSetting;
 use projections::decide::{RecordedTestCall, TestCalls};
 
-pub(crate) fn vps_test_calls(calls: &TestCalls) -> VpsTestCalls {
+pub(crate) fn server_test_calls(calls: &TestCalls) -> ServerTestCalls {
     let (mode, account) = match &calls.setting {
         TestCallSetting::Template => (TestCallMode::Template, None),
         TestCallSetting::Off => (TestCallMode::Off, None),
         TestCallSetting::Account(account) => (TestCallMode::Account, Some(account)),
     };
-    VpsTestCalls {
+    ServerTestCalls {
         mode,
         account: account.map(|account| account.name.clone()),
         echo_number: account.map(|account| account.echo_number.clone()),

@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{PostVpsAddress, PutVpsAddress};
+use api_types::compute::{PostServerAddress, PutServerAddress};
 use http::StatusCode;
 use log_format::event::Privilege;
 use projections::decide::{CommandBody, ComputeCommand};
 use warp::reply::Response;
 
-use super::vps::parse_nic_request;
+use super::server::parse_nic_request;
 use super::{parse_field, probes};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -16,30 +16,30 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/addresses", |call| Box::pin(add_address(call))).may(Privilege::VpsEdit),
+    Route::post("/vps/{vps}/addresses", |call| Box::pin(add_address(call))).may(Privilege::ServerEdit),
     Route::put("/vps/{vps}/addresses/{address}", |call| Box::pin(change_address(call)))
-        .may(Privilege::VpsEdit),
+        .may(Privilege::ServerEdit),
     Route::delete("/vps/{vps}/addresses/{address}", |call| Box::pin(remove_address(call)))
-        .may(Privilege::VpsEdit),
+        .may(Privilege::ServerEdit),
 ];
 
 async fn add_address(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PostVpsAddress { network, address, mac } = call.json().await?;
+    let server = call.server().await?;
+    let PostServerAddress { network, address, mac } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
-    give_address(call, ComputeCommand::AddAddress(vps, request)).await
+    give_address(call, ComputeCommand::AddAddress(server, request)).await
 }
 
 async fn change_address(mut call: Call) -> Result<Response, ApiError> {
-    let (vps, old) = (call.vps().await?, address_from_path(&call)?);
-    let PutVpsAddress { network, address } = call.json().await?;
+    let (server, old) = (call.server().await?, address_from_path(&call)?);
+    let PutServerAddress { network, address } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
-    give_address(call, ComputeCommand::ChangeAddress(vps, old, request)).await
+    give_address(call, ComputeCommand::ChangeAddress(server, old, request)).await
 }
 
 async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
-    let (vps, address) = (call.vps().await?, address_from_path(&call)?);
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(vps, address)).await
+    let (server, address) = (call.server().await?, address_from_path(&call)?);
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(server, address)).await
 }
 
 async fn give_address(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {

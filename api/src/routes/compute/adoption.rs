@@ -6,9 +6,9 @@ use api_types::compute::{
 use engine_protocol::{StoredCopy, StoredServer, Manifest, ManifestAddress, image_pool};
 use http::StatusCode;
 use log_format::event::{
-    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, SnapshotPurpose, StoreKind, VpsSpec,
+    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, SnapshotPurpose, StoreKind, ServerSpec,
 };
-use log_format::ids::{ClusterId, RecoveryPointId, VpsId};
+use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, IncomingServer, NicRequest, Refused,
     RemoteCommand, SYSTEM, Trusted,
@@ -92,15 +92,15 @@ async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(Po
     }
     // Each image in Ceph is mounted to be read, so only the one in the path is.
     let is_shared = app.ports.reads.views().compute.is_shared(&place);
-    let one = VpsId::parse(call.path_value("id")).filter(|_| is_shared).map(|id| image_pool(&place.pool, id));
+    let one = ServerId::parse(call.path_value("id")).filter(|_| is_shared).map(|id| image_pool(&place.pool, id));
     let asked = PoolRef { host: place.host, pool: one.unwrap_or_else(|| place.pool.clone()) };
     let mut holdings = app.ports.engines.stored_servers(asked).await.map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
-    let is_ours = |id: VpsId| compute.vps(id).is_some() || !compute.points_of(id).is_empty();
-    holdings.retain(|held| !(is_shared && is_ours(held.vps)));
+    let is_ours = |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
+    holdings.retain(|held| !(is_shared && is_ours(held.server)));
     holdings.retain(|held| {
-        compute.source_server(held.vps).is_none()
-            && compute.images().all(|added| added.image.id.snapshot().0 != held.vps)
+        compute.source_server(held.server).is_none()
+            && compute.images().all(|added| added.image.id.snapshot().0 != held.server)
     });
     Ok((place, holdings))
 }
@@ -134,43 +134,43 @@ impl<'a> AdoptionCandidate<'a> {
     }
 
     /// The settings that the log has for the server, also if it lists only backups of it.
-    fn spec_in_log(self) -> Option<&'a VpsSpec> {
-        let listed = self.compute.points_of(self.held.vps).last().map(|point| &point.profile);
-        self.compute.vps(self.held.vps).map(|vps| &vps.profile).or(listed)
+    fn spec_in_log(self) -> Option<&'a ServerSpec> {
+        let listed = self.compute.points_of(self.held.server).last().map(|point| &point.profile);
+        self.compute.server(self.held.server).map(|server| &server.profile).or(listed)
     }
 
     fn is_known(self) -> bool {
-        self.compute.vps(self.held.vps).is_some()
+        self.compute.server(self.held.server).is_some()
     }
 
     /// Whether the pool has a volume that the cluster is neither removing nor test-booting.
     fn has_volume(self) -> bool {
         let mut left =
-            self.compute.leftovers().map(|(left, _)| left).filter(|left| left.vps == self.held.vps);
+            self.compute.leftovers().map(|(left, _)| left).filter(|left| left.server == self.held.server);
         self.held.copies.iter().any(|copy| copy.point.is_none())
             && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
-            && self.compute.open_jobs().all(|job| job.id.get() != self.held.vps.get())
+            && self.compute.open_jobs().all(|job| job.id.get() != self.held.server.get())
     }
 
     /// Whether the pool has an old volume of a server that lives on another host.
     fn has_old_volume(self) -> bool {
-        let elsewhere = self.compute.vps(self.held.vps).filter(|vps| vps.place.host != self.place.host);
+        let elsewhere = self.compute.server(self.held.server).filter(|server| server.place.host != self.place.host);
         elsewhere.is_some() && self.has_volume()
     }
 
     /// The snapshots that the cluster does not list, and is neither making nor removing.
     fn new_copies(self) -> impl Iterator<Item = (RecoveryPointId, &'a StoredCopy)> {
         let is_new = move |id: RecoveryPointId| {
-            self.compute.point(self.held.vps, id, self.place).is_none()
+            self.compute.point(self.held.server, id, self.place).is_none()
                 && self.compute.leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
                 && self.compute.open_jobs().all(|job| job.point() != id && job.second_point() != id)
         };
         self.held.copies.iter().filter_map(move |copy| Some((copy.point.filter(|id| is_new(*id))?, copy)))
     }
 
-    fn spec(self) -> VpsSpec {
+    fn spec(self) -> ServerSpec {
         let described = self.manifest().filter(|_| !self.is_known()).map(Manifest::spec);
-        described.or_else(|| self.spec_in_log().cloned()).unwrap_or_else(|| VpsSpec {
+        described.or_else(|| self.spec_in_log().cloned()).unwrap_or_else(|| ServerSpec {
             name: self.proposed_name(),
             partition: SYSTEM.to_owned(),
             engine: self.held.engine,
@@ -191,7 +191,7 @@ impl<'a> AdoptionCandidate<'a> {
         let own = own
             .map(str::to_ascii_lowercase)
             .filter(|name| is_name(name) && self.compute.named(name).is_none());
-        own.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.vps.to_string()))
+        own.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.server.to_string()))
     }
 
     fn network(self, own: &ManifestAddress) -> HoldingNetwork {
@@ -216,7 +216,7 @@ impl<'a> AdoptionCandidate<'a> {
             Vec::from_iter(cards.flat_map(|card| &card.addresses).map(|own| self.network(own)));
         networks.dedup();
         dto::Holding {
-            id: self.held.vps.to_string(),
+            id: self.held.server.to_string(),
             name: escape_for_display(&format!("{:.64}", spec.name)),
             described: self.manifest().is_some() || self.spec_in_log().is_some(),
             known: self.is_known(),
@@ -230,10 +230,10 @@ impl<'a> AdoptionCandidate<'a> {
     }
 
     /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
-    fn copies(self, usual: &VpsSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
+    fn copies(self, usual: &ServerSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
         let manifests = Manifests { compute: self.compute, cluster };
         let found = self.new_copies().map(|(point, StoredCopy { made_at, manifest, .. })| FoundRecoveryPoint {
-            vps: self.held.vps,
+            server: self.held.server,
             point,
             taken_at: manifest.as_ref().map_or(*made_at, |manifest| manifest.taken_at),
             label: manifest.as_ref().and_then(|manifest| manifest.label.clone()),
@@ -251,7 +251,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         call.json().await?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
-    let held = holdings.iter().find(|held| VpsId::parse(&typed) == Some(held.vps));
+    let held = holdings.iter().find(|held| ServerId::parse(&typed) == Some(held.server));
     let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
     let (mut spec, is_new_server, left_behind, mut index) = {
         let views = app.ports.reads.views();
@@ -268,22 +268,22 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         let command = match keep_settings {
             true => RemoteCommand::KeepSettings(Trusted::Adopt(
                 place.clone(),
-                held.vps,
+                held.server,
                 held.epoch,
                 Box::new(new),
             )),
-            false => RemoteCommand::AdoptServer(place.clone(), held.vps, held.epoch, Box::new(new)),
+            false => RemoteCommand::AdoptServer(place.clone(), held.server, held.epoch, Box::new(new)),
         };
         index = write.submit(&app.ports, body(command)).await?;
     }
     if left_behind {
-        let command = CommandBody::compute(ComputeCommand::LeaveBehind(place.clone(), held.vps));
+        let command = CommandBody::compute(ComputeCommand::LeaveBehind(place.clone(), held.server));
         index = write.submit(&app.ports, command).await?;
     }
     let given = spec.clone();
     let copies = {
         let compute = &app.ports.reads.views().compute;
-        spec = compute.vps(held.vps).map_or(spec, |vps| vps.profile.clone());
+        spec = compute.server(held.server).map_or(spec, |server| server.profile.clone());
         AdoptionCandidate { compute, place: &place, held }.copies(&spec, app.ports.engines.cluster())
     };
     for chunk in copies.chunks(FoundRecoveryPoint::MAX) {
@@ -309,7 +309,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
 /// Counts what the log has made of these copies.
 fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundRecoveryPoint]) -> HoldingAdopted {
     let mut listed = HoldingAdopted::default();
-    for point in copies.iter().filter_map(|copy| compute.point(copy.vps, copy.point, place)) {
+    for point in copies.iter().filter_map(|copy| compute.point(copy.server, copy.point, place)) {
         if let SnapshotPurpose::Backup(dataset) = &point.purpose {
             listed.backups += 1;
             (listed.dataset, listed.newest_backup) = (Some(dataset.clone()), Some(point.id.to_string()));

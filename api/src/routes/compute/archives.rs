@@ -6,13 +6,13 @@
 mod head;
 mod passes;
 
-use api_types::compute::VpsTaskStarted;
+use api_types::compute::StartedTask;
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, ImportResult, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
-use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
+use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, ServerOption, ServerSpec};
 use log_format::ids::JobId;
 use projections::decide::{
     CommandBody, ComputeCommand, NewImport, IncomingServer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
@@ -27,7 +27,7 @@ use self::passes::Choices;
 use super::server_access::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
 use super::options::parse_check;
-use super::vps::parse_nic_request;
+use super::server::parse_nic_request;
 use super::{find_host, find_point, start_task};
 use crate::app::App;
 use crate::error::{ApiError, Code};
@@ -36,11 +36,11 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call))).may(Privilege::VpsEnter),
-    Route::get("/points/{point}/export", |call| Box::pin(export_by_id(call))).may(Privilege::VpsEnter),
-    Route::post("/vps-imports", |call| Box::pin(import(call))).may(Privilege::VpsEdit),
-    Route::get("/vps/{vps}/import", |call| Box::pin(passes::list_files(call))).may(Privilege::VpsEnter),
-    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive(call))).may(Privilege::VpsEnter),
+    Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call))).may(Privilege::ServerEnter),
+    Route::get("/points/{point}/export", |call| Box::pin(export_by_id(call))).may(Privilege::ServerEnter),
+    Route::post("/vps-imports", |call| Box::pin(import(call))).may(Privilege::ServerEdit),
+    Route::get("/vps/{vps}/import", |call| Box::pin(passes::list_files(call))).may(Privilege::ServerEnter),
+    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive(call))).may(Privilege::ServerEnter),
 ];
 
 #[derive(Deserialize)]
@@ -59,9 +59,9 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     let (pool, manifest) = {
         let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
-        let gone = || Refused::NotFound("virtual server", visit.vps().to_string());
-        let vps = views.compute.vps(visit.vps()).ok_or_else(gone)?;
-        (vps.place.pool.clone(), Manifests { compute: &views.compute, cluster }.of_server(vps))
+        let gone = || Refused::NotFound("virtual server", visit.server().to_string());
+        let server = views.compute.server(visit.server()).ok_or_else(gone)?;
+        (server.place.pool.clone(), Manifests { compute: &views.compute, cluster }.of_server(server))
     };
     let name = format!("{}.tar.zst", manifest.name);
     let request = SessionRequest::Archive(ArchiveSession::Export(pool, Box::new(manifest)));
@@ -74,14 +74,14 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
     let point = {
         let (views, rights, typed) = (call.app.ports.reads.views(), call.rights()?, call.path_value("point"));
         let id = find_point(&views, rights, typed)?;
-        let server = views.compute.points().find(|point| point.id == id).map(|point| point.vps.to_string());
+        let server = views.compute.points().find(|point| point.id == id).map(|point| point.server.to_string());
         readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
     };
     export_point(call, point).await
 }
 
 async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, ApiError> {
-    let visit = ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?;
+    let visit = ServerAccess::new(&mut call, point.server, point.profile.partition.clone(), point.place.host)?;
     let manifest = {
         let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
         Box::new(Manifests { compute: &views.compute, cluster }.of_point(&point))
@@ -165,7 +165,7 @@ async fn try_import(mut call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskStarted, ApiError> {
+async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTask, ApiError> {
     let query: ImportQuery = call.query()?;
     let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
     let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
@@ -221,9 +221,9 @@ fn incoming_server(
         (None, Some(name)) => passes::spec_of_machine(name.clone()),
         (None, None) => return Err(ApiError::invalid_field("name", advice)),
     };
-    query.disk_bytes.into_iter().for_each(|bytes| spec.set(VpsOption::Disk(bytes)));
+    query.disk_bytes.into_iter().for_each(|bytes| spec.set(ServerOption::Disk(bytes)));
     if let Some(typed) = &query.check {
-        spec.set(VpsOption::Check(parse_check(typed)?));
+        spec.set(ServerOption::Check(parse_check(typed)?));
     }
     spec.memory_bytes = query.memory_bytes.unwrap_or(spec.memory_bytes);
     Ok(IncomingServer {
@@ -238,8 +238,8 @@ fn incoming_server(
 /// The settings in a manifest that the server of a new task has not got.
 pub(super) fn dropped_in(
     app: &App,
-    started: &VpsTaskStarted,
-    given: &VpsSpec,
+    started: &StartedTask,
+    given: &ServerSpec,
     is_owner_chosen: bool,
 ) -> Vec<String> {
     let compute = &app.ports.reads.views().compute;
@@ -249,7 +249,7 @@ pub(super) fn dropped_in(
         .unwrap_or_default()
 }
 
-pub(super) fn dropped(given: &VpsSpec, made: &VpsSpec, is_owner_chosen: bool) -> Vec<String> {
+pub(super) fn dropped(given: &ServerSpec, made: &ServerSpec, is_owner_chosen: bool) -> Vec<String> {
     let owner = (!is_owner_chosen && given.partition != made.partition).then_some("partition");
     owner.into_iter().chain(dropped_settings(given, made)).map(str::to_owned).collect()
 }
@@ -280,8 +280,8 @@ async fn fill_volume(
         })
     };
     let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
-    let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::VpsEdit);
-    let fence = Fence { vps: subject.id, epoch };
+    let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::ServerEdit);
+    let fence = Fence { server: subject.id, epoch };
     let request = match limit {
         _ if !is_export => ArchiveSession::MoveIn(at.pool, fence, limit),
         Some(bytes) => ArchiveSession::ImportWithin(at.pool, fence, bytes),

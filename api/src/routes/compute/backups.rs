@@ -5,14 +5,14 @@ use std::cmp::Reverse;
 use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
 use http::StatusCode;
 use log_format::event::{Dataset, RecoveryPoint, PoolRef, Privilege, Retention, SnapshotPurpose};
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name};
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::archives::dropped_in;
 use super::repositories::{self, NewRepository};
-use super::vps::parse_nic_request;
+use super::server::parse_nic_request;
 use super::{find_point, named_or_local_host, paginate};
 use crate::app::App;
 use crate::dto::compute::ComputeView;
@@ -30,12 +30,12 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::ReplicationEdit),
     Route::get("/backups", |call| Box::pin(list_backups(call)))
         .paged()
-        .may(Privilege::VpsRead)
+        .may(Privilege::ServerRead)
         .by_partition(),
     Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call)))
-        .may(Privilege::VpsEdit)
+        .may(Privilege::ServerEdit)
         .waits(),
-    Route::post("/points/{point}/check", |call| Box::pin(check_point(call))).may(Privilege::VpsEdit).waits(),
+    Route::post("/points/{point}/check", |call| Box::pin(check_point(call))).may(Privilege::ServerEdit).waits(),
     Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
 ];
 
@@ -133,14 +133,15 @@ async fn remove_dataset(call: Call) -> Result<Response, ApiError> {
 #[serde(deny_unknown_fields)]
 struct BackupListQuery {
     dataset: Option<String>,
-    vps: Option<String>,
+    #[serde(rename = "vps")]
+    server: Option<String>,
     page: Option<usize>,
     per: Option<usize>,
 }
 
 async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let BackupListQuery { dataset, vps, page, per } = call.query()?;
+    let BackupListQuery { dataset, server, page, per } = call.query()?;
     let (page, rights, now) = (page::parse(page, per)?, call.rights()?, context.now());
     context.json(&context.view(|views| {
         if let Some(name) = dataset.as_deref().filter(|name| views.compute.dataset(name).is_none()) {
@@ -149,17 +150,17 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         }
         // A name refers to the existing server of that name. If there is none, it refers to deleted
         // servers of that name, since backups outlive their server.
-        let living = vps.as_deref().and_then(|typed| views.compute.vps(super::find_vps(views, rights, typed).ok()?));
+        let living = server.as_deref().and_then(|typed| views.compute.server(super::find_server(views, rights, typed).ok()?));
         let is_meant = |point: &RecoveryPoint, typed: &String| match living {
             Some(living) => views.compute.belongs_to(point, living),
-            None => views.compute.is_of_deleted_server_named(point, typed) || VpsId::parse(typed) == Some(point.vps),
+            None => views.compute.is_of_deleted_server_named(point, typed) || ServerId::parse(typed) == Some(point.server),
         };
         let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
         all.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
-        all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
+        all.retain(|point| server.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
         let shown = ComputeView::new(views, now);
-        Ok(paginate((&call.pages, shown), (all, page), |point| (point.vps, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
+        Ok(paginate((&call.pages, shown), (all, page), |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
     })?)
 }
 

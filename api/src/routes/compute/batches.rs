@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use api_types::compute::{PostVpsBatch, PostWhenIdle, UpdateOutput};
+use api_types::compute::{PostServerBatch, PostWhenIdle, UpdateOutput};
 use http::StatusCode;
 use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
-use log_format::ids::{BatchId, VpsId};
+use log_format::ids::{BatchId, ServerId};
 use projections::decide::{
     BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, Job,
     MAX_BATCH_SERVERS, Refused, SYSTEM,
@@ -15,7 +15,7 @@ use warp::reply::Response;
 
 use super::idle::idle_deadline;
 use super::{
-    find_by_prefix, find_host, find_vps, is_auto, parse_choice, request_missing_bridge_reports,
+    find_by_prefix, find_host, find_server, is_auto, parse_choice, request_missing_bridge_reports,
     requested_page,
 };
 use crate::dto::compute::ComputeView;
@@ -32,12 +32,12 @@ use crate::routes::users::present;
 
 // The two commands check for the privilege that the batch's action needs.
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::VpsRead),
-    Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::VpsRead),
-    Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).paged().may(Privilege::VpsRead),
+    Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::ServerRead),
+    Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::ServerRead),
+    Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).paged().may(Privilege::ServerRead),
     Route::get("/vps-batches/{id}/outputs/{vps}", |call| Box::pin(show_output(call)))
-        .may(Privilege::VpsEnter),
-    Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::VpsRead),
+        .may(Privilege::ServerEnter),
+    Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::ServerRead),
 ];
 
 /// Room for the ids of the largest batch, each on a line of its own.
@@ -45,7 +45,7 @@ const MAX_BODY_BYTES: usize = 64 * MAX_BATCH_SERVERS + MAX_COMMAND_BYTES;
 /// The most bytes of the command of an update, as JSON.
 const MAX_COMMAND_BYTES: usize = 16 << 10;
 
-fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<VpsId>, ApiError> {
+fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError> {
     if !(1..=MAX_BATCH_SERVERS).contains(&typed.len()) {
         let advice = format!(
             "it has {} servers; name 1 to {MAX_BATCH_SERVERS}, as in [\"pbx1\", \"pbx2\"]",
@@ -54,17 +54,17 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<VpsId>, ApiError> {
         return Err(ApiError::invalid_field("vps", advice));
     }
     let (rights, views) = (call.rights()?, call.app.ports.reads.views());
-    let own = views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
-    let named = BTreeMap::from_iter(own.map(|vps| (&vps.profile.name, vps.id)));
+    let own = views.compute.servers().filter(|server| rights.reaches(&server.profile.partition));
+    let named = BTreeMap::from_iter(own.map(|server| (&server.profile.name, server.id)));
     typed
         .iter()
-        .map(|typed| named.get(typed).copied().map_or_else(|| find_vps(&views, rights, typed), Ok))
+        .map(|typed| named.get(typed).copied().map_or_else(|| find_server(&views, rights, typed), Ok))
         .collect()
 }
 
 async fn order(mut call: Call) -> Result<Response, ApiError> {
     call.request.body.allow(MAX_BODY_BYTES);
-    let mut form: PostVpsBatch = call.json().await?;
+    let mut form: PostServerBatch = call.json().await?;
     if !form.command.is_empty() {
         call.hide_body()?;
     }
@@ -78,14 +78,14 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         to: to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?,
         idle_seconds: idle_deadline(PostWhenIdle { when_idle, deadline_seconds: form.deadline_seconds })?,
     };
-    let (servers, write, app) = (find_servers(&call, &form.vps)?, call.write()?, call.app.clone());
+    let (servers, write, app) = (find_servers(&call, &form.servers)?, call.write()?, call.app.clone());
     // A customer pays as for a request about each server.
     if !call.rights()?.reaches(SYSTEM) {
         servers.iter().skip(1).try_for_each(|_| call.charge_audit_record())?;
     } else if work.action == BatchAction::Move {
         request_missing_bridge_reports(&app).await;
     }
-    let may_enter = call.rights()?.has(Privilege::VpsEnter);
+    let may_enter = call.rights()?.has(Privilege::ServerEnter);
     let asked = match update_command(&app, (work, may_enter), form).await? {
         Some(command) => BatchCommand::Update(command, work.idle_seconds.unwrap_or(0), servers),
         None => BatchCommand::Order(work, servers),
@@ -104,7 +104,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
 async fn update_command(
     app: &App,
     (work, may_enter): (BatchWork, bool),
-    PostVpsBatch { command, packages: is_for_packages, at_once, timeout_seconds, .. }: PostVpsBatch,
+    PostServerBatch { command, packages: is_for_packages, at_once, timeout_seconds, .. }: PostServerBatch,
 ) -> Result<Option<UpdateCommand>, ApiError> {
     let is_update = work.action == BatchAction::Update;
     let given = [
@@ -141,9 +141,9 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, typed) = (call.rights()?, call.path_value("vps"));
     let sealed = context.view(|views| {
-        let (vps, compute) = (find_vps(views, rights, typed)?, &views.compute);
+        let (server, compute) = (find_server(views, rights, typed)?, &views.compute);
         let job =
-            compute.batch(batch_from_path(&call, views)?).and_then(|batch| compute.update_in(batch, vps));
+            compute.batch(batch_from_path(&call, views)?).and_then(|batch| compute.update_in(batch, server));
         let run = job.filter(|job| compute.snapshot_before(job).is_some()).and_then(Job::command_run);
         let run = run.ok_or_else(|| Refused::NotFound("output of the update of", typed.to_owned()))?;
         Ok::<_, ApiError>(run.output.clone())

@@ -34,22 +34,22 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::SettingsEdit)
         .names_harm(),
     Route::get("/partitions/{partition}/calls", |call| Box::pin(settings::show(call)))
-        .may(Privilege::VpsRead),
+        .may(Privilege::ServerRead),
     Route::patch("/partitions/{partition}/calls", |call| Box::pin(settings::change(call)))
-        .may(Privilege::VpsEdit)
+        .may(Privilege::ServerEdit)
         .names_harm(),
     Route::get("/partitions/{partition}/tolls", |call| Box::pin(settings::show_tolls(call)))
-        .may(Privilege::VpsRead),
+        .may(Privilege::ServerRead),
     Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_tolls(call)))
         .may(Privilege::SettingsEdit),
     Route::get("/calls/home", |call| Box::pin(settings::show_home(call))).may(Privilege::HostRead),
     Route::put("/calls/home", |call| Box::pin(settings::set_home(call))).may(Privilege::SettingsEdit),
     Route::get("/partitions/{partition}/home", |call| Box::pin(settings::show_home(call)))
-        .may(Privilege::VpsRead),
+        .may(Privilege::ServerRead),
     Route::put("/partitions/{partition}/home", |call| Box::pin(settings::set_home(call)))
         .may(Privilege::SettingsEdit),
     Route::post("/vps/{vps}/allow-calls", |call| Box::pin(settings::allow_calls(call)))
-        .may(Privilege::VpsEdit),
+        .may(Privilege::ServerEdit),
 ];
 
 /// The calls of a page: unless the request says, and at most.
@@ -66,7 +66,8 @@ const SAME_WITHIN_MICROS: u64 = 150_000;
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct ListQuery {
-    vps: Option<String>,
+    #[serde(rename = "vps")]
+    server: Option<String>,
     system: Option<String>,
     account: Option<String>,
     number: Option<String>,
@@ -99,7 +100,7 @@ fn micros(parameter: &str, typed: Option<String>) -> Result<Option<u64>, ApiErro
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let ListQuery { vps, system, account, number, failed, bad, since, until, before, limit, format } =
+    let ListQuery { server, system, account, number, failed, bad, since, until, before, limit, format } =
         call.query()?;
     let (is_csv, usual, most) = match format.as_deref() {
         None | Some("json") => (false, USUAL_CALLS, MAX_CALLS),
@@ -123,7 +124,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         before: text("before", before)?.into_iter().chain(after_until).min(),
         limit: limit + 1,
     };
-    let answer = ask(&mut call, Scope { vps, system }, CallQuestion::List(filter)).await?;
+    let answer = ask(&mut call, Scope { server, system }, CallQuestion::List(filter)).await?;
     if is_csv {
         let mut text = CallRecord::CSV_HEADING.to_owned();
         answer.calls.iter().for_each(|(_, call)| call.push_csv(&mut text));
@@ -136,7 +137,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct TraceQuery {
-    vps: Option<String>,
+    #[serde(rename = "vps")]
+    server: Option<String>,
     system: Option<String>,
     call: Option<String>,
     account: Option<String>,
@@ -144,14 +146,14 @@ struct TraceQuery {
 }
 
 async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
-    let TraceQuery { vps, system, call, account, after } = request.query()?;
+    let TraceQuery { server, system, call, account, after } = request.query()?;
     let id = text("call", call)?;
     let question = match (id.clone(), text("account", account)?) {
         (Some(id), None) => CallQuestion::Call(id, after),
         (None, Some(account)) => CallQuestion::Account(account, after),
         _ => return Err(ApiError::invalid_parameter("call", "give either the id of a call or an account")),
     };
-    let answer = ask(request, Scope { vps, system }, question).await?;
+    let answer = ask(request, Scope { server, system }, question).await?;
     let (call, mut messages) = (answer.calls.into_iter().next().map(|(_, call)| call), answer.messages);
     // A gap says why the call may exist all the same.
     if let Some(id) = id.filter(|_| call.is_none() && answer.gaps.is_empty()) {
@@ -183,13 +185,14 @@ async fn download_trace(mut call: Call) -> Result<Response, ApiError> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct QualityQuery {
-    vps: Option<String>,
+    #[serde(rename = "vps")]
+    server: Option<String>,
     system: Option<String>,
     step: Option<String>,
 }
 
 async fn quality(mut call: Call) -> Result<Response, ApiError> {
-    let QualityQuery { vps, system, step } = call.query()?;
+    let QualityQuery { server, system, step } = call.query()?;
     let (step, steps) = match step.as_deref() {
         None | Some("hour") => (HOUR_MICROS, 48),
         Some("day") => (24 * HOUR_MICROS, 30),
@@ -198,7 +201,7 @@ async fn quality(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     let since = (call.app.ports.reads.now().nanos() / 1_000 / step + 1).saturating_sub(steps) * step;
-    let answer = ask(&mut call, Scope { vps, system }, CallQuestion::Quality { since, step }).await?;
+    let answer = ask(&mut call, Scope { server, system }, CallQuestion::Quality { since, step }).await?;
     let mut peers = BTreeMap::<_, BTreeMap<_, QualityPoint>>::new();
     for QualitySeries { side, address, points } in answer.series {
         let sums = peers.entry((side, address)).or_default();

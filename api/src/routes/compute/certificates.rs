@@ -13,7 +13,7 @@ use projections::decide::{
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_vps, require_all_partitions, paginate};
+use super::{find_server, require_all_partitions, paginate};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page;
 use crate::error::ApiError;
@@ -24,15 +24,15 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/acme", |call| Box::pin(show_acme(call))).may(Privilege::HostRead),
     Route::put("/acme", |call| Box::pin(set_acme(call))).may(Privilege::SettingsEdit),
-    Route::get("/certificates", |call| Box::pin(list(call))).paged().may(Privilege::VpsRead),
-    Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::VpsEdit),
-    Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::get("/certificates", |call| Box::pin(list(call))).paged().may(Privilege::ServerRead),
+    Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::ServerEdit),
+    Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::ServerRead),
     Route::delete("/certificates/{name}", |call| Box::pin(change(call, CertificateCommand::Remove)))
-        .may(Privilege::VpsEdit),
+        .may(Privilege::ServerEdit),
     Route::post("/certificates/{name}/renew", |call| Box::pin(change(call, CertificateCommand::Renew)))
-        .may(Privilege::VpsEdit),
+        .may(Privilege::ServerEdit),
     Route::get("/partitions/{partition}/certificate-names", |call| Box::pin(show_names(call)))
-        .may(Privilege::VpsRead),
+        .may(Privilege::ServerRead),
     Route::put("/partitions/{partition}/certificate-names", |call| Box::pin(set_names(call)))
         .may(Privilege::SettingsEdit),
 ];
@@ -64,7 +64,7 @@ fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
 /// `None` if the caller may not see it.
 fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
     let partition =
-        Some(own.server.map_or(SYSTEM, |vps| &vps.profile.partition)).filter(|own| rights.reaches(own))?;
+        Some(own.server.map_or(SYSTEM, |server| &server.profile.partition)).filter(|own| rights.reaches(own))?;
     let of_order = own.record.failed.as_ref().map(|failed| match &failed.hook_problem {
         Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
         Some(_) | None => failed.problem.clone(),
@@ -77,7 +77,7 @@ fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::C
     Some(types::Certificate {
         rate_limited: is_rate_limited,
         names: own.names.to_vec(),
-        vps: own.server.map(|vps| vps.profile.name.clone()),
+        server: own.server.map(|server| server.profile.name.clone()),
         partition: partition.to_owned(),
         state: state(own, now),
         serial: own.record.issued.as_ref().map(|issued| issued.serial.clone()),
@@ -94,10 +94,10 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|own| row(own, rights, now)));
         rows.retain(|own| {
-            own.names.iter().chain(&own.vps).chain([&own.partition]).any(|name| name.contains(&part))
+            own.names.iter().chain(&own.server).chain([&own.partition]).any(|name| name.contains(&part))
         });
-        rows.sort_by_cached_key(|own| (own.problem.is_none(), own.vps.clone()));
-        paginate((&call.pages, ComputeView::new(views, now)), (rows, page), |own| own.vps.clone())
+        rows.sort_by_cached_key(|own| (own.problem.is_none(), own.server.clone()));
+        paginate((&call.pages, ComputeView::new(views, now)), (rows, page), |own| own.server.clone())
     }))
 }
 
@@ -113,10 +113,10 @@ async fn submit(call: Call, command: CertificateCommand) -> Result<Response, Api
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostCertificate { name, vps } = call.json().await?;
+    let PostCertificate { name, server } = call.json().await?;
     call.catch_up_with_log().await;
-    let vps = vps.map(|typed| find_vps(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
-    submit(call, CertificateCommand::Add(name, vps)).await
+    let server = server.map(|typed| find_server(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
+    submit(call, CertificateCommand::Add(name, server)).await
 }
 
 async fn change(call: Call, command: fn(String) -> CertificateCommand) -> Result<Response, ApiError> {

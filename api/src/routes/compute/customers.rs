@@ -3,7 +3,7 @@
 use api_types::compute::{PartitionChanged, PostSuspension};
 use http::StatusCode;
 use log_format::event::{PartitionRemoved, Privilege};
-use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, SYSTEM, Vps, VpsState, short_name};
+use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, SYSTEM, Server, ServerPhase, short_name};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -80,19 +80,19 @@ async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiEr
     let index = call.submit(CommandBody::compute(ComputeCommand::Partition(name.clone(), command))).await?;
     let is_done = |views: &ReadModels| match is_removal {
         true => !views.accounts.has_partition(&name),
-        false => servers_of(views, &name).all(|vps| is_settled(views, vps)),
+        false => servers_of(views, &name).all(|server| is_settled(views, server)),
     };
     waiting::until(&app, within, is_done).await;
     let views = app.ports.reads.views();
-    let names = |is_meant: &dyn Fn(VpsState) -> bool| {
-        let meant = servers_of(&views, &name).filter(|vps| is_meant(views.compute.state_of(vps)));
-        meant.map(|vps| vps.profile.name.clone()).collect()
+    let names = |is_meant: &dyn Fn(ServerPhase) -> bool| {
+        let meant = servers_of(&views, &name).filter(|server| is_meant(views.compute.state_of(server)));
+        meant.map(|server| server.profile.name.clone()).collect()
     };
     let changed = PartitionChanged {
         log_index: index.get(),
         state: ComputeView::new(&views, views.last_accepted_at()).partition_state(&name),
-        running: names(&|state| state == VpsState::Running),
-        pending: names(&|state| !matches!(state, VpsState::Running | VpsState::Stopped)),
+        running: names(&|state| state == ServerPhase::Running),
+        pending: names(&|state| !matches!(state, ServerPhase::Running | ServerPhase::Stopped)),
     };
     let mut response =
         respond::json(if is_removal { StatusCode::ACCEPTED } else { StatusCode::OK }, &changed)?;
@@ -101,6 +101,6 @@ async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiEr
     Ok(response)
 }
 
-fn servers_of<'a>(views: &'a ReadModels, partition: &'a str) -> impl Iterator<Item = &'a Vps> {
-    views.compute.servers().filter(move |vps| vps.profile.partition == partition)
+fn servers_of<'a>(views: &'a ReadModels, partition: &'a str) -> impl Iterator<Item = &'a Server> {
+    views.compute.servers().filter(move |server| server.profile.partition == partition)
 }

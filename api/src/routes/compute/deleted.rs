@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use api_types::compute::{PartitionUndeleted, PostUndelete};
 use http::StatusCode;
 use log_format::event::Privilege;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::decide::{
     CommandBody, ComputeCommand, CustomerStage, KeptCustomer, PartitionCommand, Refused, Rights, short_name,
 };
@@ -22,11 +22,11 @@ use crate::routes::route::Route;
 use crate::routes::{respond, waiting};
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/deleted-vps", |call| Box::pin(list_servers(call))).paged().may(Privilege::VpsRead),
+    Route::get("/deleted-vps", |call| Box::pin(list_servers(call))).paged().may(Privilege::ServerRead),
     Route::post("/deleted-vps/{vps}/undelete", |call| Box::pin(undelete_server(call)))
-        .may(Privilege::VpsEdit)
+        .may(Privilege::ServerEdit)
         .waits(),
-    Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call))).may(Privilege::VpsEdit),
+    Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call))).may(Privilege::ServerEdit),
     Route::get("/removed-partitions", |call| Box::pin(list_customers(call)))
         .paged()
         .may(Privilege::PartitionEdit),
@@ -48,14 +48,14 @@ pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
 }
 
 /// Finds the last deleted server of a name, or else one by the first digits of its id.
-fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<VpsId, ApiError> {
-    let own = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.vps.profile.partition));
-    let last = own().filter(|kept| kept.vps.profile.name == typed).max_by_key(|kept| kept.deleted_at);
-    let by_id = || find_by_prefix("deleted server", own().map(|kept| kept.vps.id), typed);
-    last.map_or_else(by_id, |kept| Ok(kept.vps.id))
+fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
+    let own = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.partition));
+    let last = own().filter(|kept| kept.server.profile.name == typed).max_by_key(|kept| kept.deleted_at);
+    let by_id = || find_by_prefix("deleted server", own().map(|kept| kept.server.id), typed);
+    last.map_or_else(by_id, |kept| Ok(kept.server.id))
 }
 
-async fn server_in_path(call: &mut Call) -> Result<VpsId, ApiError> {
+async fn server_in_path(call: &mut Call) -> Result<ServerId, ApiError> {
     call.catch_up_with_log().await;
     find_server(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"))
 }
@@ -64,25 +64,25 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (page, rights, now) = (requested_page(&call)?, call.rights()?, context.now());
     context.json(&context.view(|views| {
-        let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.vps.profile.partition));
+        let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.partition));
         let (mut all, shown) = (Vec::from_iter(own), ComputeView::new(views, now));
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
         Ok::<_, ApiError>(
-            paginate((&call.pages, shown), (all, page), |kept| kept.vps.id)
-                .map(|kept| shown.deleted_vps(kept)),
+            paginate((&call.pages, shown), (all, page), |kept| kept.server.id)
+                .map(|kept| shown.deleted_server(kept)),
         )
     })?)
 }
 
 async fn undelete_server(mut call: Call) -> Result<Response, ApiError> {
-    let vps = server_in_path(&mut call).await?;
+    let server = server_in_path(&mut call).await?;
     let PostUndelete { name } = call.optional_json().await?;
-    call.submit_task(ComputeCommand::Undelete(vps, name)).await
+    call.submit_task(ComputeCommand::Undelete(server, name)).await
 }
 
 async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
-    let vps = server_in_path(&mut call).await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Purge(vps)).await
+    let server = server_in_path(&mut call).await?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::Purge(server)).await
 }
 
 /// The last one first.
@@ -127,19 +127,19 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let index = call.submit(CommandBody::compute(ComputeCommand::Partition(kept.name, undelete))).await?;
     let is_done = |views: &ReadModels| {
         views.compute.kept_customers().all(|own| own.removed_at != kept.removed_at)
-            && kept.servers.keys().filter_map(|id| views.compute.vps(*id)).all(|vps| is_settled(views, vps))
+            && kept.servers.keys().filter_map(|id| views.compute.server(*id)).all(|server| is_settled(views, server))
     };
     waiting::until(&app, within, is_done).await;
     let views = app.ports.reads.views();
-    let back = kept.servers.keys().filter_map(|id| views.compute.vps(*id));
+    let back = kept.servers.keys().filter_map(|id| views.compute.server(*id));
     let left_out = kept.servers.keys().filter_map(|id| views.compute.kept_server(*id));
     let answer = PartitionUndeleted {
         log_index: index.get(),
         suspended: views.accounts.suspension(&name).is_some(),
         name,
         complete: is_done(&views),
-        servers: back.map(|vps| vps.profile.name.clone()).collect(),
-        left_out: left_out.map(|kept| kept.vps.profile.name.clone()).collect(),
+        servers: back.map(|server| server.profile.name.clone()).collect(),
+        left_out: left_out.map(|kept| kept.server.profile.name.clone()).collect(),
     };
     respond::json(StatusCode::ACCEPTED, &answer)
 }

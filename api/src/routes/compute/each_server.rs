@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use api_types::compute::{HostTasksStarted, SkippedVps};
+use api_types::compute::{HostTasksStarted, SkippedServer};
 use http::StatusCode;
-use log_format::ids::{JobId, VpsId};
+use log_format::ids::{JobId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand};
 
 use super::request_missing_bridge_reports;
@@ -28,7 +28,7 @@ pub(super) struct TaskPerServer {
     app: Arc<App>,
     write: IdempotentWrite,
     jobs: Vec<JobId>,
-    skipped: Vec<SkippedVps>,
+    skipped: Vec<SkippedServer>,
 }
 
 impl TaskPerServer {
@@ -38,10 +38,10 @@ impl TaskPerServer {
     }
 
     /// Does the next thing for a server, and returns its refusal as an error.
-    pub(super) async fn start(&mut self, id: VpsId, name: &str, next: ServerAction) -> Result<(), ApiError> {
+    pub(super) async fn start(&mut self, id: ServerId, name: &str, next: ServerAction) -> Result<(), ApiError> {
         match next {
             ServerAction::Follow(job) => self.jobs.push(job),
-            ServerAction::LeftOut(reason) => self.skip(id, name, SkippedVps::SWITCHED_OFF, &reason),
+            ServerAction::LeftOut(reason) => self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason),
             ServerAction::Submit(command) => {
                 let write = self.write.part_named(&id.get());
                 write.submit(&self.app.ports, CommandBody::compute(*command)).await?;
@@ -55,7 +55,7 @@ impl TaskPerServer {
     /// The same, but a server that is refused is left out.
     pub(super) async fn start_or_skip(
         &mut self,
-        id: VpsId,
+        id: ServerId,
         name: &str,
         next: Result<ServerAction, ApiError>,
     ) -> Result<(), ApiError> {
@@ -70,10 +70,10 @@ impl TaskPerServer {
         Ok(())
     }
 
-    fn skip(&mut self, id: VpsId, name: &str, code: &str, detail: &str) {
+    fn skip(&mut self, id: ServerId, name: &str, code: &str, detail: &str) {
         let [name, code, detail] = [name, code, detail].map(str::to_owned);
         let brief = without_shell_advice(&detail);
-        self.skipped.push(SkippedVps { vps: id.to_string(), name, code, detail, brief });
+        self.skipped.push(SkippedServer { server: id.to_string(), name, code, detail, brief });
     }
 
     pub(super) fn finish(self) -> HostTasksStarted {

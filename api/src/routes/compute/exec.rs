@@ -24,7 +24,7 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call))).may(Privilege::VpsEnter)];
+    &[Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call))).may(Privilege::ServerEnter)];
 
 /// The most bytes of the client's first message, which holds the command.
 const MAX_COMMAND_BYTES: usize = 128 << 10;
@@ -79,7 +79,7 @@ async fn start_command(
         Some(program) => GuestAccess::Command { program: program.clone(), user },
         None => GuestAccess::Shell { user },
     };
-    visit.enter(access, SessionRequest::Exec(visit.vps(), exec)).await
+    visit.enter(access, SessionRequest::Exec(visit.server(), exec)).await
 }
 
 /// Forwards the client's frames until the client disconnects or sends an invalid message.

@@ -16,7 +16,7 @@ use futures_util::stream::{self, BoxStream, StreamExt};
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, SnapshotPurpose};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use projections::decide::{Refused, Rights};
 use projections::read::ReadModels;
@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use warp::reply::{Reply, Response};
 
 use super::server_access::{ServerAccess, api_error};
-use super::{find_point, find_point_of, find_vps};
+use super::{find_point, find_point_of, find_server};
 use crate::dto::compute::ComputeView;
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
@@ -34,9 +34,9 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/logs", |call| Box::pin(read_output(call))).may(Privilege::VpsEnter),
-    Route::get("/vps/{vps}/files", |call| Box::pin(download(call))).may(Privilege::VpsEnter),
-    Route::put("/vps/{vps}/files", |call| Box::pin(upload(call))).may(Privilege::VpsEnter),
+    Route::get("/vps/{vps}/logs", |call| Box::pin(read_output(call))).may(Privilege::ServerEnter),
+    Route::get("/vps/{vps}/files", |call| Box::pin(download(call))).may(Privilege::ServerEnter),
+    Route::put("/vps/{vps}/files", |call| Box::pin(upload(call))).may(Privilege::ServerEnter),
 ];
 
 /// How long the client of an upload may send nothing.
@@ -57,7 +57,7 @@ struct OutputQuery {
 async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let OutputQuery { follow } = call.query()?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let request = SessionRequest::Output { vps: visit.vps(), follows: follow };
+    let request = SessionRequest::Output { server: visit.server(), follows: follow };
     let session = visit.enter(GuestAccess::Output, request).await?;
     Ok(stream_output(visit, (None, session), Arc::clone(&call.request.connection.disconnect)))
 }
@@ -97,7 +97,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
                 &typed,
             )?;
             (
-                ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?,
+                ServerAccess::new(&mut call, point.server, point.profile.partition.clone(), point.place.host)?,
                 Some(point),
             )
         }
@@ -109,7 +109,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         .record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) })
         .await?;
     let (file, cut) =
-        (GuestPath { vps: visit.vps(), path, is_archive: archive }, call.request.connection.disconnect);
+        (GuestPath { server: visit.server(), path, is_archive: archive }, call.request.connection.disconnect);
     if let Some(point) = &point
         && let Some(access) = visit.repository_of(point).await?
     {
@@ -168,16 +168,16 @@ pub(super) fn readable_point(
     server: &str,
     typed: &str,
 ) -> Result<RecoveryPoint, ApiError> {
-    let living = find_vps(views, rights, server).ok().and_then(|id| views.compute.vps(id));
-    let id = match living.map(|vps| find_point_of(views, vps.id, typed)) {
+    let living = find_server(views, rights, server).ok().and_then(|id| views.compute.server(id));
+    let id = match living.map(|server| find_point_of(views, server.id, typed)) {
         Some(Ok(id)) => id,
         Some(Err(_)) | None => find_point(views, rights, typed)
             .map_err(|_| Refused::NotFound("snapshot, recovery point or backup", typed.to_owned()))?,
     };
     let is_of_server = |point: &&RecoveryPoint| match living {
-        Some(vps) => views.compute.belongs_to(point, vps),
+        Some(server) => views.compute.belongs_to(point, server),
         None => {
-            views.compute.is_of_deleted_server_named(point, server) || VpsId::parse(server) == Some(point.vps)
+            views.compute.is_of_deleted_server_named(point, server) || ServerId::parse(server) == Some(point.server)
         }
     };
     let shown = ComputeView::new(views, views.last_accepted_at());
@@ -209,7 +209,7 @@ fn stream_output(
                     Some(Frame::Exit(_)) => return,
                     last => {
                         if let Some(Frame::Failed(problem)) = last {
-                            tracing::info!(vps = %visit.vps(), %problem, "a download from a server failed");
+                            tracing::info!("vps" = %visit.server(), %problem, "a download from a server failed");
                         }
                         return drop(body.send(Err(io::Error::from(io::ErrorKind::ConnectionAborted))).await);
                     }
@@ -239,7 +239,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_parameter("from", "a snapshot cannot be changed; leave it out"));
     }
     let (visit, path) = (ServerAccess::of_server(&mut call).await?, required_path(path)?);
-    let file = GuestPath { vps: visit.vps(), path: path.clone(), is_archive: archive };
+    let file = GuestPath { server: visit.server(), path: path.clone(), is_archive: archive };
     let request =
         if list_replaced { SessionRequest::ListedUpload(file) } else { SessionRequest::Upload(file) };
     let session = visit.enter(GuestAccess::Upload { path }, request).await?;

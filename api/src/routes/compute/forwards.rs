@@ -1,6 +1,6 @@
 //! Routes that add, move and remove the forwards of a virtual server.
 
-use api_types::compute::{PostForwardsMove, PostVpsForward};
+use api_types::compute::{PostForwardsMove, PostServerForward};
 use http::StatusCode;
 use log_format::event::{Forward, PortRange, Privilege, Protocol};
 use projections::decide::{ComputeCommand, RoutingCommand, SYSTEM, quoted};
@@ -19,8 +19,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PostVpsForward { protocol, ports, to_port, at } = call.json().await?;
+    let server = call.server().await?;
+    let PostServerForward { protocol, ports, to_port, at } = call.json().await?;
     let (protocol, ports) = (parse_protocol(protocol.as_str())?, parse_ports(&ports)?);
     let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
     // Hosts are mostly alike. The one that holds the address checks its own ports too.
@@ -33,19 +33,19 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("ports", advice));
     }
     let forward = Forward { protocol, ports, to_port: to_port.unwrap_or(ports.first) };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward(vps, forward, at)))
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward(server, forward, at)))
         .await
 }
 
 async fn move_forwards(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
+    let server = call.server().await?;
     let PostForwardsMove { at } = call.json().await?;
     let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::MoveForwards(vps, at))).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::MoveForwards(server, at))).await
 }
 
 async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
+    let server = call.server().await?;
     let name = call.path_value("name");
     let (protocol, ports) = name.split_once(':').ok_or_else(|| {
         ApiError::invalid_parameter("name", format!("{} names no forward, such as udp:5060", quoted(name)))
@@ -53,7 +53,7 @@ async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
     let (protocol, ports) = (parse_protocol(protocol)?, parse_ports(ports)?);
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Routing(RoutingCommand::RemoveForward(vps, protocol, ports)),
+        ComputeCommand::Routing(RoutingCommand::RemoveForward(server, protocol, ports)),
     )
     .await
 }

@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use api_types::compute::{PostHostDrain, PostHostTakeover};
 use http::StatusCode;
 use log_format::event::{JobKind, Privilege, Step};
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Vps};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Server};
 use warp::reply::Response;
 
 use super::each_server::{TaskPerServer, ServerAction};
@@ -24,12 +24,12 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/hosts/{host}/servers", |call| Box::pin(show(call))).may(Privilege::HostRead),
     Route::post("/hosts/{host}/drain", |call| Box::pin(set_drain(call, ComputeCommand::Drain)))
-        .may(Privilege::VpsTakeover),
+        .may(Privilege::ServerTakeover),
     Route::post("/hosts/{host}/undrain", |call| Box::pin(set_drain(call, ComputeCommand::Undrain)))
-        .may(Privilege::VpsTakeover),
-    Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
+        .may(Privilege::ServerTakeover),
+    Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover),
     Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call)))
-        .may(Privilege::VpsTakeover)
+        .may(Privilege::ServerTakeover)
         .names_harm(),
 ];
 
@@ -45,7 +45,7 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
         .hosts
         .rows()
         .filter(|row| row.name.as_bytes() == typed.as_bytes() || row.host.to_string() == typed);
-    named.map(|row| row.host).find(|host| views.compute.servers().any(|vps| vps.place.host == *host))
+    named.map(|row| row.host).find(|host| views.compute.servers().any(|server| server.place.host == *host))
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
@@ -81,23 +81,23 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("to", advice));
     }
     if force {
-        call.rights()?.require(Privilege::VpsTakeoverForce)?;
+        call.rights()?.require(Privilege::ServerTakeoverForce)?;
     }
-    let is_chosen = |vps: &Vps| vps.place.host == host;
-    start_for_each(call, is_chosen, |shown, vps| {
+    let is_chosen = |server: &Server| server.place.host == host;
+    start_for_each(call, is_chosen, |shown, server| {
         // A forced takeover replaces one that waits for the lease of a silent host.
         let is_past_wait = |job: &Job| is_forced(job) || job.result_of(Step::Stop).is_some();
         let is_enough = |job: &&Job| !force || shown.is_active(host) || is_past_wait(job);
-        if let Some(job) = shown.compute.takeover_of(vps).filter(is_enough) {
+        if let Some(job) = shown.compute.takeover_of(server).filter(is_enough) {
             return Ok(ServerAction::Follow(job.id));
         }
-        if !vps.is_on {
+        if !server.is_on {
             return Ok(ServerAction::LeftOut("it is switched off".to_owned()));
         }
-        let to = to.map_or_else(|| takeover_target(shown.compute, vps, None), Ok)?;
-        let (vps, reason) = (vps.id, reason.clone());
+        let to = to.map_or_else(|| takeover_target(shown.compute, server, None), Ok)?;
+        let (server, reason) = (server.id, reason.clone());
         Ok(ServerAction::Submit(Box::new(ComputeCommand::Takeover {
-            vps,
+            server,
             to,
             point: None,
             is_forced: force,
@@ -116,12 +116,12 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let host = host_from_path(&call)?;
     let deadline = idle_deadline(call.optional_json().await?)?;
     check_failback(&call, host)?;
-    let is_chosen = |vps: &Vps| has_left(vps, host);
-    start_for_each(call, is_chosen, |shown, vps| {
+    let is_chosen = |server: &Server| has_left(server, host);
+    start_for_each(call, is_chosen, |shown, server| {
         let is_on_its_way = |job: &&Job| {
-            job.vps() == Some(vps.id) && matches!(&job.work, JobKind::Move { to } if to.host == host)
+            job.server() == Some(server.id) && matches!(&job.work, JobKind::Move { to } if to.host == host)
         };
-        let command = || ServerAction::Submit(Box::new(command_for(vps.id, IdleWork::Move(Some(host)), deadline)));
+        let command = || ServerAction::Submit(Box::new(command_for(server.id, IdleWork::Move(Some(host)), deadline)));
         Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, |job| ServerAction::Follow(job.id)))
     })
     .await
@@ -132,17 +132,17 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
 fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
-    let is_on_its_way = |vps: &Vps| {
+    let is_on_its_way = |server: &Server| {
         let mut jobs = views.compute.open_jobs();
         jobs.any(|job| {
-            job.vps() == Some(vps.id)
+            job.server() == Some(server.id)
                 && job.work.target().is_some_and(|to| to.host == host)
                 && job.changes_host()
         })
     };
     let away =
-        views.compute.servers().filter(|vps| has_left(vps, host) && rights.reaches(&vps.profile.partition));
-    let harm = harm::of_failback(&views, away.filter(|vps| !is_on_its_way(vps)));
+        views.compute.servers().filter(|server| has_left(server, host) && rights.reaches(&server.profile.partition));
+    let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
     harm::check(harm, call.is_confirmed)
 }
 
@@ -150,23 +150,23 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
 /// Each is planned once the one before is in the log, so that it finds the memory booked.
 async fn start_for_each(
     call: Call,
-    is_chosen: impl Fn(&Vps) -> bool,
-    next: impl Fn(ComputeView<'_>, &Vps) -> Result<ServerAction, ApiError>,
+    is_chosen: impl Fn(&Server) -> bool,
+    next: impl Fn(ComputeView<'_>, &Server) -> Result<ServerAction, ApiError>,
 ) -> Result<Response, ApiError> {
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
     let mut each = TaskPerServer::begin(app.clone(), write).await;
-    let mut servers: Vec<(Reverse<u32>, String, VpsId)> = {
+    let mut servers: Vec<(Reverse<u32>, String, ServerId)> = {
         let views = app.ports.reads.views();
         let own =
-            views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition) && is_chosen(vps));
-        own.map(|vps| (Reverse(vps.profile.priority()), vps.profile.name.clone(), vps.id)).collect()
+            views.compute.servers().filter(|server| rights.reaches(&server.profile.partition) && is_chosen(server));
+        own.map(|server| (Reverse(server.profile.priority()), server.profile.name.clone(), server.id)).collect()
     };
     servers.sort();
     for (_, name, id) in servers {
         let next = {
             let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
-            let Some(vps) = views.compute.vps(id).filter(|vps| is_chosen(vps)) else { continue };
-            next(ComputeView::new(&views, now), vps)
+            let Some(server) = views.compute.server(id).filter(|server| is_chosen(server)) else { continue };
+            next(ComputeView::new(&views, now), server)
         };
         each.start_or_skip(id, &name, next).await?;
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api_types::compute::PostWhenIdle;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job};
 
 use super::phones::fetch_health;
@@ -24,12 +24,12 @@ pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError>
     }
 }
 
-pub(super) const fn command_for(vps: VpsId, work: IdleWork, deadline: Option<u32>) -> ComputeCommand {
+pub(super) const fn command_for(server: ServerId, work: IdleWork, deadline: Option<u32>) -> ComputeCommand {
     match (work, deadline) {
-        (_, Some(seconds)) => ComputeCommand::WhenIdle(vps, work, seconds),
-        (IdleWork::Move(to), None) => ComputeCommand::Move(vps, to),
-        (IdleWork::Stop(grace), None) => ComputeCommand::Stop(vps, grace),
-        (IdleWork::Restart, None) => ComputeCommand::Restart(vps),
+        (_, Some(seconds)) => ComputeCommand::WhenIdle(server, work, seconds),
+        (IdleWork::Move(to), None) => ComputeCommand::Move(server, to),
+        (IdleWork::Stop(grace), None) => ComputeCommand::Stop(server, grace),
+        (IdleWork::Restart, None) => ComputeCommand::Restart(server),
     }
 }
 
@@ -44,7 +44,7 @@ pub(super) async fn fetch_calls(
         compute
             .recent_jobs(now)
             .filter(waits)
-            .filter_map(|job| Some(compute.vps(job.vps()?)?.place.host))
+            .filter_map(|job| Some(compute.server(job.server()?)?.place.host))
             .collect()
     };
     fetch_health(app, |host| hosts.contains(host)).await

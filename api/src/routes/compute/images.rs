@@ -8,7 +8,7 @@ use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights,
 use projections::read::ReadModels;
 use warp::reply::Response;
 
-use super::{find_vps, named_or_local_host, paginate, requested_page};
+use super::{find_server, named_or_local_host, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -16,7 +16,7 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/images", |call| Box::pin(list_images(call))).paged().may(Privilege::VpsRead),
+    Route::get("/images", |call| Box::pin(list_images(call))).paged().may(Privilege::ServerRead),
     Route::post("/images", |call| Box::pin(add_image(call))).may(Privilege::StorageEdit).waits(),
     Route::patch("/images/{image}", |call| Box::pin(offer_image(call))).may(Privilege::StorageEdit),
     Route::delete("/images/{image}", |call| Box::pin(remove_image(call))).may(Privilege::StorageEdit),
@@ -78,7 +78,7 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
         }
         Some(typed) => {
             call.catch_up_with_log().await;
-            ServerSource(find_vps(&call.app.ports.reads.views(), call.rights()?, &typed)?).named("")
+            ServerSource(find_server(&call.app.ports.reads.views(), call.rights()?, &typed)?).named("")
         }
     };
     let (host, offer) =

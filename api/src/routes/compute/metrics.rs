@@ -1,6 +1,6 @@
 //! Routes that show the history of a virtual server and the load and history of a host.
 
-use api_types::compute::VpsHistory;
+use api_types::compute::ServerHistory;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
 use projections::decide::Refused;
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::phones::answering_hosts;
-use super::{find_host, find_vps};
+use super::{find_host, find_server};
 use crate::error::ApiError;
 use crate::ports::HistoryStep;
 use crate::routes::call::Call;
@@ -16,7 +16,7 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call))).may(Privilege::VpsRead),
+    Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call))).may(Privilege::ServerRead),
     Route::get("/hosts/{host}/load", |call| Box::pin(show_load(call))).may(Privilege::HostRead),
     Route::get("/hosts/{host}/history", |call| Box::pin(show_host_history(call))).may(Privilege::HostRead),
 ];
@@ -32,15 +32,15 @@ async fn show_history(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, HistoryQuery { step }) = (call.rights()?, call.query()?);
     let (id, host) = context.view(|views| {
-        let id = find_vps(views, rights, call.path_value("vps"))?;
-        Ok::<_, ApiError>((id, views.compute.vps(id).map(|vps| vps.place.host)))
+        let id = find_server(views, rights, call.path_value("vps"))?;
+        Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
     })?;
     let items = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
         Some(host) => call.app.ports.resource_metrics.history(host, id, step).await,
         None => None,
     };
     let complete = items.is_some();
-    context.json(&VpsHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
+    context.json(&ServerHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
 }
 
 fn host_from_path(call: &Call) -> Result<HostId, Refused> {
@@ -60,5 +60,5 @@ async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
     let answers = answering_hosts(&call.app).contains(&host);
     let items = if answers { call.app.ports.resource_metrics.host_history(host, step).await } else { None };
     let complete = items.is_some();
-    context.json(&VpsHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
+    context.json(&ServerHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
 }

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{Fence, PatchTunnels, PatchVpsNetwork, PostVpsNetwork};
+use api_types::compute::{Fence, PatchTunnels, PatchServerNetwork, PostServerNetwork};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{
-    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, Privilege, VpsNetwork,
+    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, Privilege, ServerNetwork,
 };
 use projections::decide::{
     ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
@@ -25,7 +25,7 @@ use crate::routes::route::Route;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/networks", |call| Box::pin(list_networks(call)))
         .paged()
-        .may(Privilege::VpsRead)
+        .may(Privilege::ServerRead)
         .by_partition(),
     Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
     Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
@@ -38,7 +38,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
-        let is_offered = |network: &VpsNetwork| {
+        let is_offered = |network: &ServerNetwork| {
             network.partition == SYSTEM
                 && views
                     .accounts
@@ -52,7 +52,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
         let shown = ComputeView::new(views, now);
         paginate((&call.pages, shown), (Vec::from_iter(own), page), |network| network.name.clone()).map(
             |network| match rights.reaches(&network.partition) {
-                true if rights.reaches(SYSTEM) => api_types::compute::VpsNetwork {
+                true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
                     hook_errors: shown.hook_errors(network),
                     paths: shown.paths(network),
                     ..shown.network(network)
@@ -85,7 +85,7 @@ fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
 }
 
 /// Refuses what the leader would, so that no network is added without its offer.
-fn offer_command(call: &Call, network: &VpsNetwork, typed: Vec<String>) -> Result<ComputeCommand, ApiError> {
+fn offer_command(call: &Call, network: &ServerNetwork, typed: Vec<String>) -> Result<ComputeCommand, ApiError> {
     let offer = parse_offer(typed);
     let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_partition(name);
     if let ImageOffer::Partitions(names) = &offer
@@ -127,7 +127,7 @@ fn usual_gateway(range: IpNet, is_routed: bool) -> IpAddr {
 }
 
 async fn add_network(mut call: Call) -> Result<Response, ApiError> {
-    let PostVpsNetwork {
+    let PostServerNetwork {
         name,
         range,
         bridge,
@@ -152,8 +152,8 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let gateway =
         gateway.map(|typed| parse_field("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
     let routing = NewRouting { is_routed: routed || (on_move.is_some() && bridge.is_none()), on_move };
-    let network = VpsNetwork {
-        bridge: bridge.unwrap_or_else(|| VpsNetwork::default_bridge(&name)),
+    let network = ServerNetwork {
+        bridge: bridge.unwrap_or_else(|| ServerNetwork::default_bridge(&name)),
         gateway: gateway.unwrap_or_else(|| usual_gateway(range, routing.is_routed)),
         partition: short_name(partition.as_deref().unwrap_or(SYSTEM)),
         name,
@@ -183,7 +183,7 @@ fn parse_fence(typed: &Fence) -> Result<NetworkFence, ApiError> {
 }
 
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchVpsNetwork {
+    let PatchServerNetwork {
         decoys,
         dns,
         nat,

@@ -13,11 +13,11 @@ use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
     BackupTarget, ReplicationInterval, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source, UserCreated,
-    VpsOption,
+    ServerOption,
 };
-use log_format::ids::{LogIndex, UserId, VpsId};
+use log_format::ids::{LogIndex, UserId, ServerId};
 use projections::decide::{
-    CommandBody, ComputeCommand, NoCopiesReason, NewVps, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
+    CommandBody, ComputeCommand, NoCopiesReason, NewServer, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
     plain_email, plain_name, short_name,
 };
 use projections::read::ReadModels;
@@ -30,7 +30,7 @@ use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
 use super::{LONGEST_NAME, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by};
 use crate::app::App;
-use crate::dto::compute::vps_created;
+use crate::dto::compute::server_created;
 use crate::error::ApiError;
 use crate::ports::MAILED_LINK;
 use crate::credentials;
@@ -101,7 +101,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         name: steps.partition.clone(),
         admin: link_secret.and_then(|secret| first_user(&steps, &secret)),
         server: accounts
-            .map(|accounts| vps_created(task_started_by(&steps.app, &steps.write, index), accounts)),
+            .map(|accounts| server_created(task_started_by(&steps.app, &steps.write, index), accounts)),
         ..Default::default()
     };
     let within = call.wait();
@@ -180,19 +180,19 @@ async fn server_command(
     let source = first_source(&steps.app.ports.reads.views(), call.rights()?, template, image)?;
     let host = host.filter(|typed| !is_auto(&steps.app, typed));
     let setup = GuestSetup { accounts: new_accounts(call, &source)?, ssh_keys, ..GuestSetup::default() };
-    let sizes = [cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus), disk_bytes.map(VpsOption::Disk)];
+    let sizes = [cpus.map(parse_cpus).transpose()?.map(ServerOption::Cpus), disk_bytes.map(ServerOption::Disk)];
     let password = if matches!(source, Source::Added(_)) { seal_random_password(call).await? } else { None };
-    let new = NewVps {
+    let new = NewServer {
         partition: Some(steps.partition.clone()),
         host: host.as_deref().map(|typed| find_host(&steps.app, "host", typed)).transpose()?,
         memory_bytes,
         password,
         card: NicRequest { network, ..NicRequest::default() },
-        ..NewVps::named(&name.unwrap_or_else(|| name_with(&steps.partition, "pbx")), source)
+        ..NewServer::named(&name.unwrap_or_else(|| name_with(&steps.partition, "pbx")), source)
     };
     let sealed = seal_setup(call, &setup).await?;
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
-    let off = [VpsOption::CopyEvery(ReplicationInterval::Off), VpsOption::Backup(BackupTarget::Off)];
+    let off = [ServerOption::CopyEvery(ReplicationInterval::Off), ServerOption::Backup(BackupTarget::Off)];
     let command = ComputeCommand::create(
         new,
         off.into_iter().filter(|_| is_off).chain(sizes.into_iter().flatten()).collect(),
@@ -237,9 +237,9 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
 /// Names the jobs that copy the first server, and notes what it lacks.
 fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut PartitionAdded, wants_jobs: bool) {
     let compute = &views.compute;
-    let id = added.server.as_ref().and_then(|server| VpsId::parse(server.started.vps.as_deref()?));
-    let Some(vps) = id.and_then(|id| compute.vps(id)) else { return };
-    match compute.networks_of(&vps.profile).next() {
+    let id = added.server.as_ref().and_then(|server| ServerId::parse(server.started.server.as_deref()?));
+    let Some(server) = id.and_then(|id| compute.server(id)) else { return };
+    match compute.networks_of(&server.profile).next() {
         None => {
             let advice = "add a network, and then run `palisade server address add`";
             add_note(added, NoteCode::NoAddress, "the server has no address", advice);
@@ -252,10 +252,10 @@ fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut Partiti
     }
     if wants_jobs {
         for is_backup in [false, true] {
-            match compute.job_that_protects(vps, is_backup) {
+            match compute.job_that_protects(server, is_backup) {
                 Some(job) => added.jobs.push(job),
                 None => note_missing_job(
-                    compute.option_that_protects(vps, is_backup).err(),
+                    compute.option_that_protects(server, is_backup).err(),
                     is_backup,
                     rights,
                     added,

@@ -3,11 +3,11 @@
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, CpuModel,
-    Cpus, HomeCountry, OtherServers, OwnFailover, HealthCheckSetting, Swap, TrunkPrefixes, Trunks, VpsOption,
+    Cpus, HomeCountry, OtherServers, OwnFailover, HealthCheckSetting, Swap, TrunkPrefixes, Trunks, ServerOption,
 };
 use projections::decide::quoted;
 
-use super::{find_vps, parse_choice};
+use super::{find_server, parse_choice};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 
@@ -30,7 +30,7 @@ pub(super) struct TypedOptions {
 }
 
 impl TypedOptions {
-    pub(super) fn parse(self) -> Result<Vec<VpsOption>, ApiError> {
+    pub(super) fn parse(self) -> Result<Vec<ServerOption>, ApiError> {
         let filter = |typed: dto::AddressFilter| {
             parse_choice("address_filter", typed.as_str(), &AddressFilter::ALL, AddressFilter::name)
         };
@@ -48,20 +48,20 @@ impl TypedOptions {
         let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
         let model = |typed: String| parse_choice("cpu_model", &typed, &models, CpuModel::name);
         let options = [
-            self.cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus),
-            self.time_zone.map(VpsOption::TimeZone),
-            self.disk_bytes.map(VpsOption::Disk),
-            self.processes.map(VpsOption::Processes),
-            self.swap_bytes.map(Swap).map(VpsOption::Swap),
-            self.io_mbps.map(VpsOption::Io),
-            self.bandwidth_mbps.map(VpsOption::Bandwidth),
-            self.address_filter.map(filter).transpose()?.map(VpsOption::AddressFilter),
-            self.allowed_addresses.map(allowed).transpose()?.map(VpsOption::AllowedAddresses),
-            self.check.as_deref().map(parse_check).transpose()?.map(VpsOption::Check),
-            self.restart_when_silent.map(VpsOption::RestartWhenSilent),
-            self.priority.map(VpsOption::Priority),
-            self.firmware.map(firmware).transpose()?.map(VpsOption::Uefi),
-            self.cpu_model.map(model).transpose()?.map(VpsOption::CpuModel),
+            self.cpus.map(parse_cpus).transpose()?.map(ServerOption::Cpus),
+            self.time_zone.map(ServerOption::TimeZone),
+            self.disk_bytes.map(ServerOption::Disk),
+            self.processes.map(ServerOption::Processes),
+            self.swap_bytes.map(Swap).map(ServerOption::Swap),
+            self.io_mbps.map(ServerOption::Io),
+            self.bandwidth_mbps.map(ServerOption::Bandwidth),
+            self.address_filter.map(filter).transpose()?.map(ServerOption::AddressFilter),
+            self.allowed_addresses.map(allowed).transpose()?.map(ServerOption::AllowedAddresses),
+            self.check.as_deref().map(parse_check).transpose()?.map(ServerOption::Check),
+            self.restart_when_silent.map(ServerOption::RestartWhenSilent),
+            self.priority.map(ServerOption::Priority),
+            self.firmware.map(firmware).transpose()?.map(ServerOption::Uefi),
+            self.cpu_model.map(model).transpose()?.map(ServerOption::CpuModel),
         ];
         Ok(options.into_iter().flatten().collect())
     }
@@ -77,14 +77,14 @@ pub(super) struct TypedSafety {
 }
 
 impl TypedSafety {
-    pub(super) fn parse(self, call: &Call) -> Result<Vec<VpsOption>, ApiError> {
+    pub(super) fn parse(self, call: &Call) -> Result<Vec<ServerOption>, ApiError> {
         let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
         let others = |field, names: Option<Vec<String>>| {
             let advice = |typed: &str| {
                 format!("{} is no virtual server; `palisade server list` shows them", quoted(typed))
             };
             let ids = names.iter().flatten().map(|typed| {
-                find_vps(&views, rights, typed).map_err(|_| ApiError::invalid_field(field, advice(typed)))
+                find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field(field, advice(typed)))
             });
             ids.collect::<Result<_, _>>().map(|ids| names.is_some().then_some(OtherServers(ids)))
         };
@@ -92,28 +92,28 @@ impl TypedSafety {
             parse_choice("failover", typed.as_str(), &OwnFailover::ALL, OwnFailover::name)
         };
         let options = [
-            self.copy_every.as_deref().map(parse_copy_every).transpose()?.map(VpsOption::CopyEvery),
-            self.failover.map(failover).transpose()?.map(VpsOption::Failover),
-            self.backup.as_deref().map(BackupTarget::parse).map(VpsOption::Backup),
-            others("apart_from", self.apart_from)?.map(VpsOption::ApartFrom),
-            others("together_with", self.together_with)?.map(VpsOption::TogetherWith),
+            self.copy_every.as_deref().map(parse_copy_every).transpose()?.map(ServerOption::CopyEvery),
+            self.failover.map(failover).transpose()?.map(ServerOption::Failover),
+            self.backup.as_deref().map(BackupTarget::parse).map(ServerOption::Backup),
+            others("apart_from", self.apart_from)?.map(ServerOption::ApartFrom),
+            others("together_with", self.together_with)?.map(ServerOption::TogetherWith),
         ];
         Ok(options.into_iter().flatten().collect())
     }
 }
 
 /// The members of a change that say which numbers a server may call.
-pub(super) fn parse_trunks(form: &dto::PatchVps) -> Result<Vec<VpsOption>, ApiError> {
+pub(super) fn parse_trunks(form: &dto::PatchServer) -> Result<Vec<ServerOption>, ApiError> {
     let choice =
         |typed: &dto::Trunks| parse_choice("trunks", typed.as_str(), &["on", "home", "off"], |own| own);
     let trunks = form.trunks.as_ref().map(choice).transpose()?;
     let home = form.home_country.as_deref().map(|typed| parse_home("home_country", typed)).transpose()?;
     let options = [
-        trunks.map(|own| VpsOption::Trunks(if own == "off" { Trunks::Off } else { Trunks::On })),
-        (trunks == Some("home")).then_some(VpsOption::HomeOnly(true)),
-        home.map(HomeCountry).map(VpsOption::HomeCountry),
-        form.always_call.as_deref().map(parse_always_called).transpose()?.map(VpsOption::AlwaysCall),
-        form.trunk_prefixes.clone().map(TrunkPrefixes).map(VpsOption::TrunkPrefixes),
+        trunks.map(|own| ServerOption::Trunks(if own == "off" { Trunks::Off } else { Trunks::On })),
+        (trunks == Some("home")).then_some(ServerOption::HomeOnly(true)),
+        home.map(HomeCountry).map(ServerOption::HomeCountry),
+        form.always_call.as_deref().map(parse_always_called).transpose()?.map(ServerOption::AlwaysCall),
+        form.trunk_prefixes.clone().map(TrunkPrefixes).map(ServerOption::TrunkPrefixes),
     ];
     Ok(options.into_iter().flatten().collect())
 }

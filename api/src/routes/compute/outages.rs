@@ -2,13 +2,13 @@
 
 use api_types::compute::{Outage, OutageCause};
 use log_format::event::Privilege;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use projections::decide::{OutageRecord, quoted};
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_vps, paginate};
+use super::{find_server, paginate};
 use crate::dto::compute::ComputeView;
 use crate::dto::page;
 use crate::error::ApiError;
@@ -18,12 +18,13 @@ use crate::routes::route::Route;
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/outages", |call| Box::pin(list(call))).paged().may(Privilege::VpsRead).by_partition()];
+    &[Route::get("/outages", |call| Box::pin(list(call))).paged().may(Privilege::ServerRead).by_partition()];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Query {
-    vps: Option<String>,
+    #[serde(rename = "vps")]
+    server: Option<String>,
     since: Option<String>,
     until: Option<String>,
     planned: Option<bool>,
@@ -40,20 +41,20 @@ fn time(name: &str, typed: Option<String>) -> Result<Option<Timestamp>, ApiError
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { vps, since, until, planned, page, per } = call.query()?;
+    let Query { server, since, until, planned, page, per } = call.query()?;
     let (since, until, page) = (time("since", since)?, time("until", until)?, page::parse(page, per)?);
     let (rights, now) = (call.rights()?, context.now());
     context.json(&context.view(|views| {
         let (viewer, shown) = (Viewer { rights, views }, ComputeView::new(views, now));
-        let living = vps
+        let living = server
             .as_deref()
-            .map(|typed| VpsId::parse(typed).map_or_else(|| find_vps(views, rights, typed), Ok));
+            .map(|typed| ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok));
         let mut all =
             Vec::from_iter(views.compute.outages().all().filter(|OutageRecord { outage, .. }| {
                 viewer.sees_partition(&outage.subject.partition, outage.from)
                     && match &living {
                         Some(Ok(id)) => outage.subject.id == *id,
-                        Some(Err(_)) => Some(&outage.subject.name) == vps.as_ref(),
+                        Some(Err(_)) => Some(&outage.subject.name) == server.as_ref(),
                         None => true,
                     }
             }));

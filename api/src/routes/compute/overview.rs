@@ -45,7 +45,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             (host, load.unwrap_or_default(), spaces)
         }
     };
-    let seen = FetchedHealth::of(&call.app, &context, |vps| sees(rights, vps));
+    let seen = FetchedHealth::of(&call.app, &context, |server| sees(rights, server));
     let (seen, measured) = join(seen, join_all(hosts.into_iter().map(measure))).await;
     context.json(&seen.view(&context, |shown| {
         let mut rows =

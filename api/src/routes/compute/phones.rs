@@ -8,12 +8,12 @@ use api_types::compute::{FailingAccount, Phone, PhoneList};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
-use projections::decide::{HostState, Rights, Vps};
+use projections::decide::{HostState, Rights, Server};
 use projections::read::{Page, ReadModels};
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_vps, requested_page};
+use super::{find_server, requested_page};
 use crate::app::App;
 use crate::dto::compute::ComputeView;
 use crate::dto::list_entry::parse_network;
@@ -26,8 +26,8 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call))).may(Privilege::VpsRead),
-    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call))).may(Privilege::ServerRead),
+    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::ServerRead).by_partition(),
 ];
 
 /// The most phones that a search takes from one host.
@@ -70,10 +70,10 @@ impl FetchedHealth {
     pub(in crate::routes) async fn of(
         app: &App,
         context: &ReadContext,
-        is_wanted: impl Fn(&Vps) -> bool,
+        is_wanted: impl Fn(&Server) -> bool,
     ) -> Self {
         let hosts: BTreeSet<HostId> = context.view(|views| {
-            views.compute.servers().filter(|vps| is_wanted(vps)).map(|vps| vps.place.host).collect()
+            views.compute.servers().filter(|server| is_wanted(server)).map(|server| server.place.host).collect()
         });
         let asking = async {
             let health = fetch_health(app, |host| hosts.contains(host)).await;
@@ -98,8 +98,8 @@ async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, Page { skip, take }) = (call.rights()?, requested_page(&call)?);
     let (id, host) = context.view(|views| {
-        let id = find_vps(views, rights, call.path_value("vps"))?;
-        Ok::<_, ApiError>((id, views.compute.vps(id).map(|vps| vps.place.host)))
+        let id = find_server(views, rights, call.path_value("vps"))?;
+        Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
     })?;
     let query = PhoneQuery { servers: vec![id], skip, take, ..PhoneQuery::default() };
     let list = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
@@ -177,13 +177,13 @@ fn queries(
     hosts: &[HostId],
     wanted: &PhoneQuery,
 ) -> BTreeMap<HostId, PhoneQuery> {
-    let is_wanted = |vps: &&Vps| {
-        rights.reaches(&vps.profile.partition)
-            && system.is_none_or(|system| vps.profile.addresses().any(|own| system.contains(&own.address)))
+    let is_wanted = |server: &&Server| {
+        rights.reaches(&server.profile.partition)
+            && system.is_none_or(|system| server.profile.addresses().any(|own| system.contains(&own.address)))
     };
     let mut queries = BTreeMap::new();
-    for vps in views.compute.servers().filter(is_wanted) {
-        queries.entry(vps.place.host).or_insert_with(|| wanted.clone()).servers.push(vps.id);
+    for server in views.compute.servers().filter(is_wanted) {
+        queries.entry(server.place.host).or_insert_with(|| wanted.clone()).servers.push(server.id);
     }
     let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.has(Privilege::SipRead));
     let systems = Vec::from_iter(named.filter(|named| system.is_none_or(|system| named.contains(&system))));

@@ -1,18 +1,18 @@
 //! Routes that show and change who may reach which port of a virtual server.
 
-use api_types::compute::{OtherPorts, PatchVpsPorts};
+use api_types::compute::{OtherPorts, PatchServerPorts};
 use engine_protocol::PortVisits;
 use http::StatusCode;
 use log_format::event::{OpenTo, PortRange, Privilege, Protocol};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::decide::{ComputeCommand, PortsChange, Refused, RoutingCommand, quoted};
 use projections::plan::inbound::sip_ports;
 use warp::reply::Response;
 
 use super::phones::answering_hosts;
-use super::{find_vps, parse_field};
+use super::{find_server, parse_field};
 use crate::app::App;
-use crate::dto::compute::vps_ports;
+use crate::dto::compute::server_ports;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::harm;
@@ -20,14 +20,14 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/ports", |call| Box::pin(show(call))).may(Privilege::VpsRead),
-    Route::patch("/vps/{vps}/ports", |call| Box::pin(change(call))).may(Privilege::VpsEdit).names_harm(),
+    Route::get("/vps/{vps}/ports", |call| Box::pin(show(call))).may(Privilege::ServerRead),
+    Route::patch("/vps/{vps}/ports", |call| Box::pin(change(call))).may(Privilege::ServerEdit).names_harm(),
 ];
 
 const A_SOURCE: &str = "an address, a network such as 198.51.100.0/24, phones or everybody";
 
-async fn fetch_visits(app: &App, id: VpsId) -> Option<PortVisits> {
-    let host = app.ports.reads.views().compute.vps(id).filter(|vps| vps.is_on)?.place.host;
+async fn fetch_visits(app: &App, id: ServerId) -> Option<PortVisits> {
+    let host = app.ports.reads.views().compute.server(id).filter(|server| server.is_on)?.place.host;
     if !answering_hosts(app).contains(&host) {
         return None;
     }
@@ -37,15 +37,15 @@ async fn fetch_visits(app: &App, id: VpsId) -> Option<PortVisits> {
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let rights = call.rights()?;
-    let id = context.view(|views| find_vps(views, rights, call.path_value("vps")))?;
+    let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
     let visits = fetch_visits(&call.app, id).await;
     let shown = context
-        .view(|views| views.compute.vps(id).map(|vps| vps_ports(vps.profile.ports(), visits.as_ref())));
+        .view(|views| views.compute.server(id).map(|server| server_ports(server.profile.ports(), visits.as_ref())));
     context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let id = call.vps().await?;
+    let id = call.server().await?;
     let change = parse_change(call.json().await?)?;
     let visits = if call.is_confirmed { None } else { fetch_visits(&call.app, id).await };
     harm::check(checked_harm(&call.app, id, &change, visits.as_ref())?, call.is_confirmed)?;
@@ -56,19 +56,19 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 /// Refuses a change that cannot hold, and says what a right one would do.
 fn checked_harm(
     app: &App,
-    id: VpsId,
+    id: ServerId,
     change: &PortsChange,
     visits: Option<&PortVisits>,
 ) -> Result<Option<String>, ApiError> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let Some(vps) = views.compute.vps(id) else { return Ok(None) };
-    let wanted = change.applied_to(vps.profile.ports())?;
-    change.refuse_restricted_sip(&sip_ports(&views.settings.current().sip_ports, &vps.profile))?;
-    Ok(harm::of_closed_ports(&views, vps, &wanted, visits, now))
+    let Some(server) = views.compute.server(id) else { return Ok(None) };
+    let wanted = change.applied_to(server.profile.ports())?;
+    change.refuse_restricted_sip(&sip_ports(&views.settings.current().sip_ports, &server.profile))?;
+    Ok(harm::of_closed_ports(&views, server, &wanted, visits, now))
 }
 
-fn parse_change(form: PatchVpsPorts) -> Result<PortsChange, ApiError> {
+fn parse_change(form: PatchServerPorts) -> Result<PortsChange, ApiError> {
     // A script's empty variable must not open a port to everybody.
     if form.from.as_ref().is_some_and(Vec::is_empty) {
         return Err(ApiError::invalid_field("from", format!("is empty; name {A_SOURCE}")));

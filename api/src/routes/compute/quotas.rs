@@ -2,9 +2,9 @@
 
 use api_types::compute::{PartitionQuotas, PatchPartition, PutCapacity};
 use http::StatusCode;
-use log_format::event::{Privilege, Resource, Swap, VpsOption};
+use log_format::event::{Privilege, Resource, Swap, ServerOption};
 use projections::decide::{
-    ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Vps, short_name,
+    ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Server, short_name,
 };
 use warp::reply::Response;
 
@@ -16,7 +16,7 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/partitions/{partition}", |call| Box::pin(show_quotas(call))).may(Privilege::VpsRead),
+    Route::get("/partitions/{partition}", |call| Box::pin(show_quotas(call))).may(Privilege::ServerRead),
     Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call))).may(Privilege::PartitionEdit),
     Route::get("/capacity", |call| Box::pin(show_capacity(call))).may(Privilege::HostRead),
     Route::put("/capacity", |call| Box::pin(set_overbooking(call))).may(Privilege::StorageEdit),
@@ -29,13 +29,13 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (rights, name, cluster) =
         (call.rights()?, short_name(call.path_value("partition")), context.cluster());
-    let is_own = |vps: &Vps| vps.profile.partition == name && rights.reaches(&name);
+    let is_own = |server: &Server| server.profile.partition == name && rights.reaches(&name);
     let seen = FetchedHealth::of(&call.app, &context, is_own).await;
     let shown = seen.view(&context, |shown| {
         (shown.views.accounts.has_partition(&name) && rights.reaches(&name)).then_some(())?;
         let is_provider =
             rights.has(Privilege::PartitionEdit) || (rights.reaches_all() && rights.has(Privilege::UserRead));
-        let rows = shown.rows(shown.compute.servers().filter(|vps| is_own(vps)));
+        let rows = shown.rows(shown.compute.servers().filter(|server| is_own(server)));
         Some(PartitionQuotas {
             health: health_of_rows(&rows, &shown.failing_over(&rows, &cluster)),
             note: shown.text_about(&name, |own| &own.note).filter(|_| rights.reaches(SYSTEM)),
@@ -94,10 +94,10 @@ pub(super) fn description_command(
 /// The command for the limits that are given, if any is.
 pub(super) fn limits_command(partition: &str, form: &PatchPartition) -> Option<ComputeCommand> {
     let limits = [
-        form.processes.map(|most| VpsOption::Processes(most.unwrap_or(0))),
-        form.swap_bytes.map(|most| VpsOption::Swap(Swap(most))),
-        form.io_mbps.map(|most| VpsOption::Io(most.unwrap_or(0))),
-        form.bandwidth_mbps.map(|most| VpsOption::Bandwidth(most.unwrap_or(0))),
+        form.processes.map(|most| ServerOption::Processes(most.unwrap_or(0))),
+        form.swap_bytes.map(|most| ServerOption::Swap(Swap(most))),
+        form.io_mbps.map(|most| ServerOption::Io(most.unwrap_or(0))),
+        form.bandwidth_mbps.map(|most| ServerOption::Bandwidth(most.unwrap_or(0))),
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     (!limits.is_empty())

@@ -4,7 +4,7 @@ use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutD
 use futures_util::future::{join, join_all};
 use http::StatusCode;
 use log_format::event::{BackupTarget, ReplicationInterval, FailoverMode, Privilege};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{
     CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
 };
@@ -28,13 +28,13 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/readiness/defaults", |call| Box::pin(show_defaults(call))).may(Privilege::HostRead),
     Route::put("/readiness/defaults", |call| Box::pin(set_defaults(call))).may(Privilege::ReplicationEdit),
     Route::get("/balance", |call| Box::pin(show_balance(call))).may(Privilege::HostRead),
-    Route::post("/balance", |call| Box::pin(apply_balance(call))).may(Privilege::VpsTakeover),
+    Route::post("/balance", |call| Box::pin(apply_balance(call))).may(Privilege::ServerTakeover),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let seen = FetchedHealth::of(&call.app, &context, |vps| rights.reaches(&vps.profile.partition));
+    let seen = FetchedHealth::of(&call.app, &context, |server| rights.reaches(&server.profile.partition));
     let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
 }
@@ -100,11 +100,11 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
     let (rights, now) = (call.rights()?, context.now());
     context.json(&context.view(|views| {
         let shown = ComputeView::new(views, now);
-        let moves = views.compute.balance().into_iter().filter(|(vps, ..)| sees(rights, vps));
-        let moves = moves.map(|(vps, to, reason)| BalanceMove {
-            vps: vps.id.to_string(),
-            name: vps.profile.name.clone(),
-            from: shown.host(vps.place.host),
+        let moves = views.compute.balance().into_iter().filter(|(server, ..)| sees(rights, server));
+        let moves = moves.map(|(server, to, reason)| BalanceMove {
+            server: server.id.to_string(),
+            name: server.profile.name.clone(),
+            from: shown.host(server.place.host),
             to: shown.host(to),
             reason: reason.name().into(),
         });
@@ -117,10 +117,10 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
     let mut each = TaskPerServer::begin(app.clone(), write).await;
-    let moves: Vec<(VpsId, String, HostId)> = {
+    let moves: Vec<(ServerId, String, HostId)> = {
         let views = app.ports.reads.views();
-        let moves = views.compute.balance().into_iter().filter(|(vps, ..)| sees(&rights, vps));
-        moves.map(|(vps, to, _)| (vps.id, vps.profile.name.clone(), to)).collect()
+        let moves = views.compute.balance().into_iter().filter(|(server, ..)| sees(&rights, server));
+        moves.map(|(server, to, _)| (server.id, server.profile.name.clone(), to)).collect()
     };
     for (id, name, to) in moves {
         let seconds = deadline_seconds.unwrap_or(MAX_DEADLINE_SECONDS);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api_types::compute::PutVpsRootPassword;
+use api_types::compute::PutServerRootPassword;
 use engine_protocol::Password;
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use http::StatusCode;
@@ -18,7 +18,7 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::put("/vps/{vps}/root-password", |call| Box::pin(set_password(call))).may(Privilege::VpsEnter)];
+    &[Route::put("/vps/{vps}/root-password", |call| Box::pin(set_password(call))).may(Privilege::ServerEnter)];
 
 /// Sets the password in a container. Debian's busybox has no `chpasswd`.
 const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf 'root:%s\n' "$word" | chpasswd
@@ -27,16 +27,16 @@ const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf '
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn set_password(mut call: Call) -> Result<Response, ApiError> {
-    call.vps().await?;
-    let PutVpsRootPassword { root_password } = call.secret_json().await?;
+    call.server().await?;
+    let PutServerRootPassword { root_password } = call.secret_json().await?;
     check_root_password(&root_password)?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let (vps, line) = (visit.vps(), format!("{root_password}\n"));
-    let engine = call.app.ports.reads.views().compute.vps(vps).map(|vps| vps.profile.engine);
+    let (server, line) = (visit.server(), format!("{root_password}\n"));
+    let engine = call.app.ports.reads.views().compute.server(server).map(|server| server.profile.engine);
     let request = match engine {
-        Some(EngineKind::Qemu) => SessionRequest::SetPassword(vps, Password(root_password)),
+        Some(EngineKind::Qemu) => SessionRequest::SetPassword(server, Password(root_password)),
         Some(EngineKind::Lxc) | None => SessionRequest::Exec(
-            vps,
+            server,
             Exec { command: ["sh", "-c", SCRIPT].map(str::to_owned).into(), ..Exec::default() },
         ),
     };

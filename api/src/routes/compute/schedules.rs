@@ -11,7 +11,7 @@ use api_types::compute::{
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{
     Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Job, MIN_CYCLE_WITH_START_TIME, Refused,
     ScheduleDefinition, ScheduleState, link_mbps, short_name,
@@ -22,7 +22,7 @@ use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
 use super::{
-    fetch_task_progress, find_by_prefix, find_host, find_vps, is_auto, paginate, parse_choice, quoted,
+    fetch_task_progress, find_by_prefix, find_host, find_server, is_auto, paginate, parse_choice, quoted,
     requested_page,
 };
 use crate::app::App;
@@ -97,12 +97,12 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         let ListQuery { q, kind, page, per } = call.query()?;
         let (search, kind) =
             (NameSearch::new(&q), page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?);
-        let servers = shown.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
-        let found = servers.filter(|vps| {
-            search.finds(&vps.profile.name) || shown.finds_customer(&search, &vps.profile.partition)
+        let servers = shown.compute.servers().filter(|server| rights.reaches(&server.profile.partition));
+        let found = servers.filter(|server| {
+            search.finds(&server.profile.name) || shown.finds_customer(&search, &server.profile.partition)
         });
         let of_servers = BTreeSet::from_iter(
-            found.flat_map(|vps| shown.compute.plans_of(vps)).map(|plan| &plan.schedule.name),
+            found.flat_map(|server| shown.compute.plans_of(server)).map(|plan| &plan.schedule.name),
         );
         let plans = shown.compute.plans().filter(|plan| {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
@@ -173,7 +173,7 @@ fn changed_failover(
 
 fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
     schedule.selection =
-        parse_server_selection(call, form.vps, form.partition)?.unwrap_or(schedule.selection);
+        parse_server_selection(call, form.servers, form.partition)?.unwrap_or(schedule.selection);
     schedule.is_enabled = form.enabled.unwrap_or(schedule.is_enabled);
     schedule.cycle_minutes = form.every_minutes.unwrap_or(schedule.cycle_minutes);
     schedule.time_zone = form.time_zone.unwrap_or(schedule.time_zone);
@@ -209,15 +209,15 @@ fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> 
 /// Parses which servers a job copies. An empty `vps` list means all servers.
 fn parse_server_selection(
     call: &Call,
-    vps: Option<Vec<String>>,
+    servers: Option<Vec<String>>,
     partition: Option<String>,
 ) -> Result<Option<Selection>, ApiError> {
     let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
     let find = |typed: &String| {
         let advice = format!("{} is no virtual server; `palisade server list` shows them", quoted(typed));
-        find_vps(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
+        find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
     };
-    Ok(match (vps.as_deref(), partition) {
+    Ok(match (servers.as_deref(), partition) {
         (None, None) => None,
         (Some([]), None) => Some(Selection::All),
         (None | Some([]), Some(partition)) => Some(Selection::Partition(short_name(&partition))),
@@ -331,9 +331,9 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn copy_server(mut call: Call, command: fn(VpsId) -> ComputeCommand) -> Result<Response, ApiError> {
-    let (vps, write, ports) = (call.vps().await?, call.write()?, call.app.ports.clone());
-    let index = write.submit(&ports, CommandBody::compute(command(vps))).await?;
+async fn copy_server(mut call: Call, command: fn(ServerId) -> ComputeCommand) -> Result<Response, ApiError> {
+    let (server, write, ports) = (call.server().await?, call.write()?, call.app.ports.clone());
+    let index = write.submit(&ports, CommandBody::compute(command(server))).await?;
     let run_of = |plan: &ScheduleState| {
         let run = plan.runs.iter().rfind(|run| run.command == write.id)?;
         Some(RunOfJob { job: plan.schedule.name.clone(), run: run.id.to_string() })
@@ -346,16 +346,16 @@ async fn copy_server(mut call: Call, command: fn(VpsId) -> ComputeCommand) -> Re
 /// and estimates the size and duration of their first full copy. The link to a site is measured
 /// from the host that handles the request.
 async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
-    let PostLinkMeasure { to, to_site, vps, partition } = call.json().await?;
+    let PostLinkMeasure { to, to_site, servers, partition } = call.json().await?;
     call.confirm_caller().await?;
     let (app, selection) =
-        (call.app.clone(), parse_server_selection(&call, vps, partition)?.unwrap_or(Selection::All));
+        (call.app.clone(), parse_server_selection(&call, servers, partition)?.unwrap_or(Selection::All));
     let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
-    let servers: Vec<(HostId, VpsId)> = {
+    let servers: Vec<(HostId, ServerId)> = {
         let views = app.ports.reads.views();
         let selected =
-            views.compute.servers().filter(|vps| Some(vps.place.host) != to && vps.is_in(&selection));
-        selected.map(|vps| (vps.place.host, vps.id)).collect()
+            views.compute.servers().filter(|server| Some(server.place.host) != to && server.is_in(&selection));
+        selected.map(|server| (server.place.host, server.id)).collect()
     };
     let (from, measured) = match (to, &to_site) {
         (Some(to), None) => measure_to_host(&app, &servers, to).await?,
@@ -376,7 +376,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
         servers
             .iter()
             .take(MAX_SERVERS_SAMPLED_FOR_SIZE)
-            .map(|(host, vps)| app.ports.engines.usage(*host, *vps)),
+            .map(|(host, server)| app.ports.engines.usage(*host, *server)),
     )
     .await;
     let sizes: Vec<u64> = sizes.into_iter().filter_map(|usage| usage?.referenced_bytes).collect();
@@ -402,7 +402,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
 /// Measures from the host that has most of these servers, and returns that host too.
 async fn measure_to_host(
     app: &App,
-    servers: &[(HostId, VpsId)],
+    servers: &[(HostId, ServerId)],
     to: HostId,
 ) -> Result<(HostId, Rate), ApiError> {
     let mut counts = BTreeMap::<HostId, usize>::new();

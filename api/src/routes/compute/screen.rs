@@ -18,7 +18,7 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/vps/{vps}/screen", |call| Box::pin(open_screen(call))).may(Privilege::VpsEnter)];
+    &[Route::get("/vps/{vps}/screen", |call| Box::pin(open_screen(call))).may(Privilege::ServerEnter)];
 
 /// The longest reason for closing a WebSocket, by RFC 6455.
 const MAX_REASON_BYTES: usize = 123;
@@ -49,7 +49,7 @@ async fn relay(
     from_client: &mut SplitStream<Socket>,
 ) -> Result<(), ApiError> {
     let GuestSession { input, mut output } =
-        visit.enter(GuestAccess::Screen, SessionRequest::Screen(visit.vps())).await?;
+        visit.enter(GuestAccess::Screen, SessionRequest::Screen(visit.server())).await?;
     let typing = async {
         while let Some(Ok(message)) = from_client.next().await {
             if let Message::Binary(bytes) = message {

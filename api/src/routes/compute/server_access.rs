@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::RepositoryAccess;
 use engine_protocol::session::SessionRequest;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, Refused, SYSTEM};
 
 use crate::app::{App, stopped};
@@ -30,7 +30,7 @@ const MAX_TIME_WITHOUT_LEADER: Duration = Duration::from_secs(60);
 /// towards the caller's limit of open streams.
 pub(super) struct ServerAccess {
     pub(super) app: Arc<App>,
-    vps: VpsId,
+    server: ServerId,
     /// The server's partition at the start. The session ends if the caller loses access to it, or the
     /// server goes to one that he does not reach.
     partition: String,
@@ -47,22 +47,22 @@ pub(super) struct ServerAccess {
 impl ServerAccess {
     /// An access to the running server or its volume, and not to a snapshot.
     pub(super) async fn of_server(call: &mut Call) -> Result<Self, ApiError> {
-        let id = call.vps().await?;
+        let id = call.server().await?;
         let found = call
             .app
             .ports
             .reads
             .views()
             .compute
-            .vps(id)
-            .map(|vps| (vps.profile.partition.clone(), vps.place.host));
+            .server(id)
+            .map(|server| (server.profile.partition.clone(), server.place.host));
         let (partition, host) = found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         Self::new(call, id, partition, host)
     }
 
     pub(super) fn new(
         call: &mut Call,
-        vps: VpsId,
+        server: ServerId,
         partition: String,
         host: HostId,
     ) -> Result<Self, ApiError> {
@@ -77,8 +77,8 @@ impl ServerAccess {
         let (verified_credential, write, _slot) = (call.verified_credential()?, call.write()?, call.stream_slot()?);
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
-        let (app, privilege) = (Arc::clone(&call.app), Privilege::VpsEnter);
-        Ok(Self { app, vps, partition, host, privilege, verified_credential, write, stall_exemption, _slot })
+        let (app, privilege) = (Arc::clone(&call.app), Privilege::ServerEnter);
+        Ok(Self { app, server, partition, host, privilege, verified_credential, write, stall_exemption, _slot })
     }
 
     /// For an access that needs another privilege than `vps.enter`.
@@ -87,8 +87,8 @@ impl ServerAccess {
         self
     }
 
-    pub(super) const fn vps(&self) -> VpsId {
-        self.vps
+    pub(super) const fn server(&self) -> ServerId {
+        self.server
     }
 
     /// Records the access, and then opens the session.
@@ -103,7 +103,7 @@ impl ServerAccess {
 
     /// Asks the leader to check the caller's rights and to record the access.
     pub(super) async fn record(&self, access: GuestAccess) -> Result<(), ApiError> {
-        let command = CommandBody::compute(ComputeCommand::Enter(self.vps, access));
+        let command = CommandBody::compute(ComputeCommand::Enter(self.server, access));
         self.write.submit(&self.app.ports, command).await.map(drop)
     }
 
@@ -142,8 +142,8 @@ impl ServerAccess {
                 .reads
                 .views()
                 .compute
-                .vps(self.vps)
-                .is_some_and(|vps| !rights.reaches(&vps.profile.partition));
+                .server(self.server)
+                .is_some_and(|server| !rights.reaches(&server.profile.partition));
             if is_handed_over {
                 return ApiError::new(Code::NotFound, "the server is no longer yours");
             }

@@ -4,18 +4,18 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use api_types::compute::{self as dto, ServerCounts, ServerState, ServerTrouble, VpsList, VpsName};
+use api_types::compute::{self as dto, ServerCounts, ServerState, ServerTrouble, ServerList, ServerName};
 use log_format::event::Privilege;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::alerts;
-use projections::decide::{Rights, Vps};
+use projections::decide::{Rights, Server};
 use projections::read::{Page, SortOrder};
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
 use super::phones::FetchedHealth;
 use super::readiness::as_parameter;
-use super::vps::check_for;
+use super::server::check_for;
 use super::{find_host, paginate};
 use crate::dto::compute::{ComputeView, ServerRow};
 use crate::dto::page::{self, List, NameSearch, sort_rows};
@@ -29,9 +29,9 @@ use crate::routes::route::Route;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps", |call| Box::pin(list(call, page_of_servers)))
         .paged()
-        .may(Privilege::VpsRead)
+        .may(Privilege::ServerRead)
         .by_partition(),
-    Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::ServerRead).by_partition(),
 ];
 
 type Filter = fn(&ServerRow<'_>) -> bool;
@@ -43,31 +43,31 @@ const FILTERS: [(&str, Filter); 5] = [
     ("down", |row| row.has(&ServerTrouble::Down)),
     ("no_copy", |row| row.has(&ServerTrouble::NoCopy)),
     ("no_backup", |row| row.has(&ServerTrouble::NoBackup)),
-    ("stopped", |row| !row.vps.is_on),
+    ("stopped", |row| !row.server.is_on),
 ];
 
 const SORTS: [(&str, Sort); 12] = [
-    ("name", |_, rows, order| sort_rows(rows, order, |row| &row.vps.profile.name)),
+    ("name", |_, rows, order| sort_rows(rows, order, |row| &row.server.profile.name)),
     ("trouble", |_, rows, order| {
-        sort_rows(rows, order, |row| (row.troubles.is_empty(), row.troubles.first().cloned(), !row.vps.is_on))
+        sort_rows(rows, order, |row| (row.troubles.is_empty(), row.troubles.first().cloned(), !row.server.is_on))
     }),
     ("state", |_, rows, order| {
         sort_rows(rows, order, |row| (!row.has(&ServerTrouble::Down), row.state.clone()))
     }),
     ("partition", |shown, rows, order| {
-        sort_rows(rows, order, |row| shown.sorting_name(&row.vps.profile.partition))
+        sort_rows(rows, order, |row| shown.sorting_name(&row.server.profile.partition))
     }),
-    ("host", |shown, rows, order| sort_rows(rows, order, |row| shown.host_name(row.vps.place.host))),
+    ("host", |shown, rows, order| sort_rows(rows, order, |row| shown.host_name(row.server.place.host))),
     ("address", |_, rows, order| {
-        sort_rows(rows, order, |row| row.vps.profile.addresses().next().map(|own| own.address))
+        sort_rows(rows, order, |row| row.server.profile.addresses().next().map(|own| own.address))
     }),
     ("phones", |_, rows, order| sort_rows(rows, order, ServerRow::phones)),
     ("calls", |_, rows, order| sort_rows(rows, order, |row| row.service.and_then(|service| service.calls))),
     ("pbx", |_, rows, order| sort_rows(rows, order, pbx_of)),
-    ("memory", |_, rows, order| sort_rows(rows, order, |row| row.vps.profile.memory_bytes)),
+    ("memory", |_, rows, order| sort_rows(rows, order, |row| row.server.profile.memory_bytes)),
     ("copy", |_, rows, order| sort_rows(rows, order, |row| Reverse(row.copied_at))),
     ("backup", |shown, rows, order| {
-        sort_rows(rows, order, |row| Reverse(shown.backups(row.vps).next_back().map(|point| point.taken_at)))
+        sort_rows(rows, order, |row| Reverse(shown.backups(row.server).next_back().map(|point| point.taken_at)))
     }),
 ];
 
@@ -108,15 +108,15 @@ async fn list<T: Serialize>(
     let host = host.transpose().map_err(as_parameter)?;
     let alerted =
         alert.filter(|kind| !kind.is_empty()).map(|kind| with_alert(&context, rights, &kind)).transpose()?;
-    let is_asked = |vps: &Vps| {
-        rights.reaches(&vps.profile.partition)
-            && host.is_none_or(|host| vps.place.host == host)
-            && alerted.as_ref().is_none_or(|ids| ids.contains(&vps.id))
+    let is_asked = |server: &Server| {
+        rights.reaches(&server.profile.partition)
+            && host.is_none_or(|host| server.place.host == host)
+            && alerted.as_ref().is_none_or(|ids| ids.contains(&server.id))
     };
     let seen = FetchedHealth::of(&call.app, &context, is_asked).await;
     context.json(&seen.view(&context, |shown| {
         let mut rows =
-            shown.rows(shown.compute.servers().filter(|vps| is_asked(vps) && is_found(shown, &search, vps)));
+            shown.rows(shown.compute.servers().filter(|server| is_asked(server) && is_found(shown, &search, server)));
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
         let wanted = pbx.trim().to_lowercase();
         rows.retain(|row| pbx_of(row).unwrap_or_default().to_lowercase().contains(&wanted));
@@ -124,7 +124,7 @@ async fn list<T: Serialize>(
             FILTERS.map(|(_, keeps)| rows.iter().filter(|row| keeps(row)).count());
         let counts = ServerCounts { all: rows.len(), trouble, down, no_copy, no_backup, stopped };
         FILTERS.iter().filter(|(name, _)| only == Some(*name)).for_each(|(_, keeps)| rows.retain(keeps));
-        rows.sort_by_key(|row| &row.vps.profile.name);
+        rows.sort_by_key(|row| &row.server.profile.name);
         sort(shown, &mut rows, order);
         answer(MatchingServers { shown, rows, counts, page, pages: &call.pages }, rights)
     }))
@@ -134,11 +134,11 @@ fn pbx_of<'a>(row: &ServerRow<'a>) -> Option<&'a str> {
     row.service?.pbx.as_deref()
 }
 
-fn is_found(shown: ComputeView<'_>, search: &NameSearch, vps: &Vps) -> bool {
-    let Vps { profile, place, .. } = vps;
+fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> bool {
+    let Server { profile, place, .. } = server;
     search.finds(&profile.name)
         || shown
-            .health_of(vps)
+            .health_of(server)
             .and_then(|seen| seen.service.pbx.as_ref())
             .is_some_and(|pbx| search.finds(pbx))
         || shown.finds_customer(search, &profile.partition)
@@ -148,7 +148,7 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, vps: &Vps) -> bool {
 }
 
 /// The servers that the caller's open alerts of a kind name.
-fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTreeSet<VpsId>, ApiError> {
+fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTreeSet<ServerId>, ApiError> {
     check_kind("alert", kind)?;
     let (cluster, now) = (context.cluster(), context.now());
     Ok(context.view(|views| {
@@ -160,17 +160,17 @@ fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTre
     }))
 }
 
-fn page_of_servers(MatchingServers { shown, rows, counts, page, pages }: MatchingServers<'_>, rights: &Rights) -> VpsList {
+fn page_of_servers(MatchingServers { shown, rows, counts, page, pages }: MatchingServers<'_>, rights: &Rights) -> ServerList {
     let List { items, total, as_of, .. } =
-        paginate((pages, shown), (rows, page), |row| row.vps.id).map(|ServerRow { vps, .. }| dto::Vps {
-            check: check_for(rights, vps),
-            safety: shown.safety(vps, rights.reaches_all()),
-            ..shown.vps(vps)
+        paginate((pages, shown), (rows, page), |row| row.server.id).map(|ServerRow { server, .. }| dto::Server {
+            check: check_for(rights, server),
+            safety: shown.safety(server, rights.reaches_all()),
+            ..shown.server(server)
         });
-    VpsList { items, total, as_of, now: shown.now.into(), counts }
+    ServerList { items, total, as_of, now: shown.now.into(), counts }
 }
 
-fn all_names(MatchingServers { shown, rows, .. }: MatchingServers<'_>, _: &Rights) -> List<VpsName> {
-    let names = rows.iter().map(|row| VpsName::new(row.vps.id, &row.vps.profile.name));
+fn all_names(MatchingServers { shown, rows, .. }: MatchingServers<'_>, _: &Rights) -> List<ServerName> {
+    let names = rows.iter().map(|row| ServerName::new(row.server.id, &row.server.profile.name));
     List::whole(names.collect(), shown.views.applied(), shown.now)
 }

@@ -28,7 +28,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/storage/pools/{name}/scrub", |call| Box::pin(scrub_pool(call))).may(Privilege::StorageEdit),
     Route::post("/storage/pools/{name}/replace", |call| Box::pin(replace_disk(call)))
         .may(Privilege::StorageEdit),
-    Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::VpsRead),
+    Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::ServerRead),
 ];
 
 async fn list_storage(mut call: Call) -> Result<Response, ApiError> {

@@ -1,13 +1,13 @@
 //! Routes that list a server's recovery points, test-boot one, and move the server to another host.
 
-use api_types::compute::{PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle};
+use api_types::compute::{PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle};
 use log_format::event::{RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId};
-use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Vps};
+use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Server};
 use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
-use super::{find_host, find_point, find_vps, paginate, requested_page};
+use super::{find_host, find_point, find_server, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -15,12 +15,12 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).paged().may(Privilege::VpsRead),
-    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::VpsTakeover).waits(),
-    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover).waits(),
-    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover).waits(),
+    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).paged().may(Privilege::ServerRead),
+    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::ServerTakeover).waits(),
+    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::ServerTakeover).waits(),
+    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover).waits(),
     Route::post("/vps/{vps}/drill", |call| Box::pin(test_boot_recovery_point(call)))
-        .may(Privilege::VpsTakeover)
+        .may(Privilege::ServerTakeover)
         .waits(),
 ];
 
@@ -28,25 +28,25 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
-        let (shown, vps) =
-            (ComputeView::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
+        let (shown, server) =
+            (ComputeView::new(views, now), find_server(views, call.rights()?, call.path_value("vps"))?);
         // What a deleted server has left behind is looked for under the name of its restored self.
-        let own = views.compute.vps(vps);
+        let own = views.compute.server(server);
         let is_inherited = |point: &&RecoveryPoint| {
-            point.vps != vps
+            point.server != server
                 && point.purpose == SnapshotPurpose::Diverged
                 && own.is_some_and(|own| views.compute.belongs_to(point, own))
         };
         let points = views
             .compute
-            .points_of(vps)
+            .points_of(server)
             .iter()
             .rev()
             .chain(views.compute.points().filter(is_inherited))
             .collect();
         Ok::<_, ApiError>(
             paginate((&call.pages, shown), (points, page), |point: &&log_format::event::RecoveryPoint| {
-                (point.vps, point.id, point.place.host, point.place.pool.clone())
+                (point.server, point.id, point.place.host, point.place.pool.clone())
             })
             .map(|point| shown.point(point)),
         )
@@ -54,9 +54,9 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PostVpsMove { to, pool, live, when_idle, deadline_seconds } = call.json().await?;
-    let own = call.app.ports.reads.views().compute.vps(vps).map(|vps| vps.place.host);
+    let server = call.server().await?;
+    let PostServerMove { to, pool, live, when_idle, deadline_seconds } = call.json().await?;
+    let own = call.app.ports.reads.views().compute.server(server).map(|server| server.place.host);
     let to = own
         .filter(|_| to.is_empty() && pool.is_some())
         .map_or_else(|| find_host(&call.app, "to", &to), Ok)?;
@@ -67,10 +67,10 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
             return Err(ApiError::invalid_field("pool", "a live move chooses its pool itself; leave it out"));
         }
         (false, _) if let Some(pool) = pool => {
-            ComputeCommand::MoveToPool(vps, PoolRef { host: to, pool }, deadline)
+            ComputeCommand::MoveToPool(server, PoolRef { host: to, pool }, deadline)
         }
-        (false, _) => command_for(vps, IdleWork::Move(Some(to)), deadline),
-        (true, None) => ComputeCommand::MoveLive(vps, to),
+        (false, _) => command_for(server, IdleWork::Move(Some(to)), deadline),
+        (true, None) => ComputeCommand::MoveLive(server, to),
         (true, Some(_)) => {
             return Err(ApiError::invalid_field("when_idle", "a live move cuts no call; leave it out"));
         }
@@ -79,48 +79,48 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
+    let server = call.server().await?;
     let deadline = idle_deadline(call.optional_json().await?)?;
-    call.submit_task(command_for(vps, IdleWork::Move(None), deadline)).await
+    call.submit_task(command_for(server, IdleWork::Move(None), deadline)).await
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PostVpsTakeover { to, point, source_is_off, reason } = call.json().await?;
+    let server = call.server().await?;
+    let PostServerTakeover { to, point, source_is_off, reason } = call.json().await?;
     let to = to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?;
     let point =
         point.map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
     let to = to.map_or_else(
         || {
             let compute = &call.app.ports.reads.views().compute;
-            let gone = || Refused::NotFound("virtual server", vps.to_string());
-            takeover_target(compute, compute.vps(vps).ok_or_else(gone)?, point)
+            let gone = || Refused::NotFound("virtual server", server.to_string());
+            takeover_target(compute, compute.server(server).ok_or_else(gone)?, point)
         },
         Ok,
     )?;
-    call.submit_task(ComputeCommand::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
+    call.submit_task(ComputeCommand::Takeover { server, to, point, is_forced: source_is_off, reason }).await
 }
 
 /// The host that takes a server over if the request names none. If no host could, it is the one
 /// with the newest recovery point, so that the refusal says what that host lacks.
 pub(super) fn takeover_target(
     compute: &Compute,
-    vps: &Vps,
+    server: &Server,
     point: Option<RecoveryPointId>,
 ) -> Result<HostId, ApiError> {
     let chosen = match point {
-        Some(id) => compute.replicas(vps).find(|point| point.id == id).map(Into::into),
-        None => compute.best_recovery(vps).or_else(|| compute.recoveries(vps).next()),
+        Some(id) => compute.replicas(server).find(|point| point.id == id).map(Into::into),
+        None => compute.best_recovery(server).or_else(|| compute.recoveries(server).next()),
     };
-    let (name, which) = (&vps.profile.name, if point.is_some() { "this" } else { "a" });
+    let (name, which) = (&server.profile.name, if point.is_some() { "this" } else { "a" });
     let detail =
         || format!("no other host has {which} recovery point of {name}; see `palisade server points {name}`");
     Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.host)
 }
 
 async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PostVpsTarget { to } = call.json().await?;
+    let server = call.server().await?;
+    let PostServerTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.submit_task(ComputeCommand::RestoreTestOnHost(vps, to)).await
+    call.submit_task(ComputeCommand::RestoreTestOnHost(server, to)).await
 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::idle::fetch_calls;
-use super::{fetch_task_progress, find_by_prefix, find_vps, paginate};
+use super::{fetch_task_progress, find_by_prefix, find_server, paginate};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, NameSearch};
 use crate::error::ApiError;
@@ -23,11 +23,11 @@ use crate::visibility::Viewer;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-tasks", |call| Box::pin(list_tasks(call)))
         .paged()
-        .may(Privilege::VpsRead)
+        .may(Privilege::ServerRead)
         .by_partition(),
-    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::VpsRead).waits(),
+    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::ServerRead).waits(),
     // The cancel command also checks for the privilege that was needed to start the task.
-    Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::VpsOperate),
+    Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::ServerOperate),
 ];
 
 fn task_from_path(call: &Call, views: &ReadModels) -> Result<JobId, ApiError> {
@@ -39,7 +39,8 @@ fn task_from_path(call: &Call, views: &ReadModels) -> Result<JobId, ApiError> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TaskListQuery {
-    vps: Option<String>,
+    #[serde(rename = "vps")]
+    server: Option<String>,
     #[serde(default)]
     q: String,
     state: Option<String>,
@@ -49,12 +50,12 @@ struct TaskListQuery {
 
 async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let TaskListQuery { vps, q, state, page, per } = call.query()?;
+    let TaskListQuery { server, q, state, page, per } = call.query()?;
     let (search, state) =
         (NameSearch::new(&q), page::parse_word("state", state.as_deref(), TaskState::WORDS)?);
     let (page, rights, app) = (page::parse(page, per)?, call.rights()?.clone(), call.app.clone());
-    let vps = vps.map(|typed| context.view(|views| find_vps(views, &rights, &typed))).transpose()?;
-    let is_asked = |job: &Job| vps.is_none() || [job.vps(), job.reads()].contains(&vps);
+    let server = server.map(|typed| context.view(|views| find_server(views, &rights, &typed))).transpose()?;
+    let is_asked = |job: &Job| server.is_none() || [job.server(), job.reads()].contains(&server);
     let is_followed = |job: &Job| {
         is_asked(job) && rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
     };

@@ -1,19 +1,19 @@
 //! Routes that make a test call, show the last ones, and choose their account.
 
-use api_types::compute::{PutVpsTestCall, TestCallMode};
+use api_types::compute::{PutServerTestCall, TestCallMode};
 use http::StatusCode;
 use log_format::event::{Privilege, ProblemCode, TestAccount, TestCallOccasion, TestCallSetting};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{
-    CommandBody, ComputeCommand, RecordedTestCall, Refused, TestCallCommand, VpsState, check_test_account,
+    CommandBody, ComputeCommand, RecordedTestCall, Refused, TestCallCommand, ServerPhase, check_test_account,
     quoted,
 };
 use warp::reply::Response;
 
 use super::server_access::api_error;
-use super::find_vps;
+use super::find_server;
 use crate::app::App;
-use crate::dto::compute::{test_call, vps_test_calls};
+use crate::dto::compute::{test_call, server_test_calls};
 use crate::error::ApiError;
 use crate::ports::TEST_ACCOUNT_PASSWORD;
 use crate::routes::call::Call;
@@ -22,9 +22,9 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/test-call", |call| Box::pin(show(call))).may(Privilege::VpsRead),
-    Route::post("/vps/{vps}/test-call", |call| Box::pin(make(call))).may(Privilege::VpsEdit),
-    Route::put("/vps/{vps}/test-call", |call| Box::pin(set(call))).may(Privilege::VpsEdit),
+    Route::get("/vps/{vps}/test-call", |call| Box::pin(show(call))).may(Privilege::ServerRead),
+    Route::post("/vps/{vps}/test-call", |call| Box::pin(make(call))).may(Privilege::ServerEdit),
+    Route::put("/vps/{vps}/test-call", |call| Box::pin(set(call))).may(Privilege::ServerEdit),
 ];
 
 const MAX_PASSWORD_BYTES: usize = 256;
@@ -32,12 +32,12 @@ const MAX_PASSWORD_BYTES: usize = 256;
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let rights = call.rights()?;
-    let id = context.view(|views| find_vps(views, rights, call.path_value("vps")))?;
-    context.json(&context.view(|views| vps_test_calls(views.compute.test_calls(id))))
+    let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
+    context.json(&context.view(|views| server_test_calls(views.compute.test_calls(id))))
 }
 
 async fn make(mut call: Call) -> Result<Response, ApiError> {
-    let id = call.vps().await?;
+    let id = call.server().await?;
     let write = call.write()?;
     let ports = &call.app.ports;
     let made = ports.engines.test_call(host_to_call_from(&call.app, id)?, id).await.map_err(|problem| {
@@ -53,28 +53,28 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &test_call(recorded))
 }
 
-fn host_to_call_from(app: &App, id: VpsId) -> Result<HostId, Refused> {
+fn host_to_call_from(app: &App, id: ServerId) -> Result<HostId, Refused> {
     let compute = &app.ports.reads.views().compute;
-    let vps = compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-    if let Some(missing) = compute.why_no_test_call(vps) {
+    let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    if let Some(missing) = compute.why_no_test_call(server) {
         return Err(Refused::Conflict("no_test_call", missing));
     }
-    if compute.state_of(vps) != VpsState::Running {
-        return Err(Refused::Conflict("no_test_call", format!("{} does not run", vps.profile.name)));
+    if compute.state_of(server) != ServerPhase::Running {
+        return Err(Refused::Conflict("no_test_call", format!("{} does not run", server.profile.name)));
     }
-    Ok(vps.place.host)
+    Ok(server.place.host)
 }
 
 async fn set(mut call: Call) -> Result<Response, ApiError> {
-    let id = call.vps().await?;
+    let id = call.server().await?;
     let form = call.secret_json().await?;
     let setting = setting_of(&call.app, form).await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::TestCall(id, TestCallCommand::Set(setting))).await
 }
 
 /// Each change needs the password, so that no user dials another number with a stored one.
-async fn setting_of(app: &App, form: PutVpsTestCall) -> Result<TestCallSetting, ApiError> {
-    let PutVpsTestCall { mode, account, password, echo_number } = form;
+async fn setting_of(app: &App, form: PutServerTestCall) -> Result<TestCallSetting, ApiError> {
+    let PutServerTestCall { mode, account, password, echo_number } = form;
     let without_account = match mode {
         TestCallMode::Template => Some(TestCallSetting::Template),
         TestCallMode::Off => Some(TestCallSetting::Off),

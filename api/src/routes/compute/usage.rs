@@ -21,7 +21,7 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::ServerRead),
     Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call))).may(Privilege::PartitionEdit),
 ];
 
@@ -93,8 +93,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let mut hosts = views
             .compute
             .servers()
-            .filter(|vps| rights.reaches(&vps.profile.partition))
-            .map(|vps| vps.place.host);
+            .filter(|server| rights.reaches(&server.profile.partition))
+            .map(|server| server.place.host);
         let complete = closed || hosts.all(|host| open.contains_key(&host));
         Ok(with_rows(
             &views.compute,

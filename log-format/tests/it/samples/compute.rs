@@ -5,13 +5,13 @@ mod safety;
 
 use log_format::event::*;
 use log_format::ids::{
-    BatchId, ClusterId, Epoch, HostId, ImageId, JobId, PairingId, RecoveryPointId, RunId, SecretId, UserId, VpsId,
+    BatchId, ClusterId, Epoch, HostId, ImageId, JobId, PairingId, RecoveryPointId, RunId, SecretId, UserId, ServerId,
 };
 use log_format::time::Timestamp;
 
 use self::safety::{batches, certificates, fencing, pool_care, sequences, shared_pools};
 
-const VPS: VpsId = VpsId::new([0xe1; 16]);
+const SERVER: ServerId = ServerId::new([0xe1; 16]);
 const JOB: JobId = JobId::new([0xe2; 16]);
 const POINT: RecoveryPointId = RecoveryPointId::new([0xe3; 16]);
 const RUN: RunId = RunId::new([0xe4; 16]);
@@ -69,11 +69,11 @@ pub(super) fn place(host: u64) -> PoolRef {
 }
 
 pub(super) fn subject() -> Subject {
-    Subject { id: VPS, name: "pbx1".to_owned(), partition: "city-bank".to_owned() }
+    Subject { id: SERVER, name: "pbx1".to_owned(), partition: "city-bank".to_owned() }
 }
 
-pub(super) fn profile(exclusion: BackupExclusion) -> VpsSpec {
-    VpsSpec {
+pub(super) fn profile(exclusion: BackupExclusion) -> ServerSpec {
+    ServerSpec {
         name: "pbx1".to_owned(),
         partition: "city-bank".to_owned(),
         engine: EngineKind::Lxc,
@@ -100,19 +100,19 @@ fn wide_specs() -> Vec<Event> {
     let plain = profile(BackupExclusion::Never);
     let addresses = vec![address("WAN", "192.0.2.20"), address("WAN6", "2001:db8::20")];
     let second = Nic { number: 1, mac: Mac([2, 0xab, 0xcd, 0, 0, 2]), addresses };
-    let wide = VpsSpec { nics: [plain.nics.clone(), vec![second]].concat(), ..plain.clone() };
+    let wide = ServerSpec { nics: [plain.nics.clone(), vec![second]].concat(), ..plain.clone() };
     let (purpose, profile) = (SnapshotPurpose::Diverged, wide.clone());
     let with_cards = [
-        VpsChanged { vps: VPS, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
-        RecoveryPointKept { point: RecoveryPoint { vps: VPS, id: POINT, place: place(2), purpose, taken_at: AT, profile } }
+        ServerChanged { server: SERVER, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
+        RecoveryPointKept { point: RecoveryPoint { server: SERVER, id: POINT, place: place(2), purpose, taken_at: AT, profile } }
             .into(),
-        VpsAdded { vps: VPS, profile: wide, place: place(1), is_on: true }.into(),
+        ServerAdded { server: SERVER, profile: wide, place: place(1), is_on: true }.into(),
     ];
     let with_option = |option| {
-        let profile = VpsSpec { options: vec![option], ..plain.clone() };
-        VpsAdded { vps: VPS, profile, place: place(1), is_on: true }.into()
+        let profile = ServerSpec { options: vec![option], ..plain.clone() };
+        ServerAdded { server: SERVER, profile, place: place(1), is_on: true }.into()
     };
-    with_cards.into_iter().chain([VpsOption::Cpus(Cpus(150))].map(with_option)).collect()
+    with_cards.into_iter().chain([ServerOption::Cpus(Cpus(150))].map(with_option)).collect()
 }
 
 /// A step of level 5 in an event of level 4.
@@ -157,17 +157,17 @@ fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
 fn servers() -> Vec<Event> {
     let [name, partition, bridge] = ["LAN", "system", "br0"].map(str::to_owned);
     let (range, gateway) = ("10.1.0.0/16".parse().expect("a range"), [10, 1, 0, 1].into());
-    let observed = |condition| VpsObserved { subject: subject(), condition }.into();
+    let observed = |condition| ServerObserved { subject: subject(), condition }.into();
     vec![
         NetworkRemoved { name: name.clone() }.into(),
-        NetworkDefined { network: VpsNetwork { name, partition, range, bridge, gateway, has_decoys: true } }
+        NetworkDefined { network: ServerNetwork { name, partition, range, bridge, gateway, has_decoys: true } }
             .into(),
-        VpsPowerSet { subject: subject(), is_on: false, grace_seconds: 60 }.into(),
+        ServerPowerSet { subject: subject(), is_on: false, grace_seconds: 60 }.into(),
         observed(Condition::Running(Some(MAC))),
         observed(Condition::Stopped(Some(STOP))),
         observed(Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init"))),
-        VpsMoved { subject: subject(), to: place(2), mac_held_by: Some("pbx2".to_owned()) }.into(),
-        VpsRemoved { subject: subject() }.into(),
+        ServerMoved { subject: subject(), to: place(2), mac_held_by: Some("pbx2".to_owned()) }.into(),
+        ServerRemoved { subject: subject() }.into(),
     ]
 }
 
@@ -181,8 +181,8 @@ fn works() -> Vec<Event> {
         pool(PoolSite::Existing("/srv/pool".to_owned())),
         JobKind::Create { source: Source::Template("debian".to_owned()), password: None, may_move: true },
         JobKind::Create { source: Source::Image("/srv/pbx".to_owned()), password, may_move: false },
-        JobKind::Clone { original: VPS },
-        JobKind::Restore { of: VPS, point: POINT },
+        JobKind::Clone { original: SERVER },
+        JobKind::Restore { of: SERVER, point: POINT },
         JobKind::Delete,
         JobKind::Copy { run: RUN, to: place(2), purpose, limit_mbps: Some(100) },
         JobKind::Move { to: place(2) },
@@ -216,7 +216,7 @@ fn steps() -> Vec<Event> {
         JobOutcome::Cancelled(Actor::System),
     ];
     let ended = endings.map(|ending| JobEnded { job: JOB, subject: Some(subject()), ending }.into());
-    let leftover = |remains| Leftover { place: place(1), vps: VPS, remains };
+    let leftover = |remains| Leftover { place: place(1), server: SERVER, remains };
     let epoch = Epoch::new(2);
     let remains =
         [LeftoverKind::Volume(epoch), LeftoverKind::Diverged(epoch, POINT), LeftoverKind::Snapshot(POINT)];
@@ -244,14 +244,14 @@ fn schedules() -> Vec<Event> {
         ScheduleDefined { schedule }.into()
     };
     let claimed = |skip| {
-        RunClaimed { run: RUN, schedule: name(), slot: Some(AT), missed: 1, skip, servers: vec![VPS] }.into()
+        RunClaimed { run: RUN, schedule: name(), slot: Some(AT), missed: 1, skip, servers: vec![SERVER] }.into()
     };
     let retention = Retention { last: 3, daily: 7, weekly: 4, monthly: 12 };
     vec![
         DatasetDefined { dataset: Dataset { name: name(), place: place(2), retention, tests_each_backup: true } }
             .into(),
         DatasetRemoved { name: name() }.into(),
-        defined(Destination::Host(HostId::new(2), 2), Selection::Listed(vec![VPS])),
+        defined(Destination::Host(HostId::new(2), 2), Selection::Listed(vec![SERVER])),
         defined(Destination::Dataset(name()), Selection::All),
         defined(Destination::Dataset(name()), Selection::Partition("city-bank".to_owned())),
         ScheduleRemoved { schedule: name() }.into(),
@@ -309,13 +309,13 @@ fn guests() -> Vec<Event> {
         GuestAccess::Download { path: text("/etc/hosts"), point: Some(POINT) },
         GuestAccess::Upload { path: text("/etc/hosts") },
     ];
-    let entered = accesses.map(|access| VpsEntered { subject: subject(), access }.into());
+    let entered = accesses.map(|access| ServerEntered { subject: subject(), access }.into());
     let plain = profile(BackupExclusion::Never);
-    let after = VpsSpec { options: vec![VpsOption::TimeZone("Europe/Berlin".to_owned())], ..plain.clone() };
+    let after = ServerSpec { options: vec![ServerOption::TimeZone("Europe/Berlin".to_owned())], ..plain.clone() };
     let services = NetworkServices { name_servers: vec![[10, 1, 0, 53].into()], has_nat: true };
     let offer = ImageOffer::Partitions(vec![text("city-bank")]);
     let others = [
-        VpsChanged { vps: VPS, after, before: plain, is_live: false }.into(),
+        ServerChanged { server: SERVER, after, before: plain, is_live: false }.into(),
         JobStepDone { job: JOB, step: Step::Unpack, output: Output::Unpacked(541 << 20) }.into(),
         JobPlanned { job: JOB, steps: vec![Step::ReplaceVolume, Step::RecoverVolume], cause: None }.into(),
         GuestSetupSealed { job: JOB, setup: Sealed { key: SecretId::new([0xe6; 16]), bytes: vec![1, 2, 3] } }
@@ -340,16 +340,16 @@ fn neighbours() -> Vec<Event> {
     let changed = AddressFilter::ALL.map(|filter| {
         let allowed = vec![AllowedAddress::Range(floating.into()), AllowedAddress::Mac(MAC)];
         let options = vec![
-            VpsOption::Disk(10 << 30),
-            VpsOption::Processes(2_048),
-            VpsOption::Swap(Swap(Some(0))),
-            VpsOption::Io(50),
-            VpsOption::Bandwidth(100),
-            VpsOption::AddressFilter(filter),
-            VpsOption::AllowedAddresses(AllowedAddresses(allowed)),
+            ServerOption::Disk(10 << 30),
+            ServerOption::Processes(2_048),
+            ServerOption::Swap(Swap(Some(0))),
+            ServerOption::Io(50),
+            ServerOption::Bandwidth(100),
+            ServerOption::AddressFilter(filter),
+            ServerOption::AllowedAddresses(AllowedAddresses(allowed)),
         ];
-        let after = VpsSpec { options, ..plain.clone() };
-        VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into()
+        let after = ServerSpec { options, ..plain.clone() };
+        ServerChanged { server: SERVER, after, before: plain.clone(), is_live: false }.into()
     });
     let quotas =
         Resource::ALL.map(|resource| (resource, (resource != Resource::Roles).then_some(8))).to_vec();
@@ -387,9 +387,9 @@ fn service() -> Vec<Event> {
     let plain = profile(BackupExclusion::Never);
     let command = HealthCheckSetting::Command("pidof asterisk".to_owned());
     let changed = [HealthCheckSetting::Auto, HealthCheckSetting::Off, HealthCheckSetting::Sip(5_080), command].map(|check| {
-        let options = vec![VpsOption::Check(check), VpsOption::RestartWhenSilent(true)];
-        let after = VpsSpec { options, ..plain.clone() };
-        VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into()
+        let options = vec![ServerOption::Check(check), ServerOption::RestartWhenSilent(true)];
+        let after = ServerSpec { options, ..plain.clone() };
+        ServerChanged { server: SERVER, after, before: plain.clone(), is_live: false }.into()
     });
     changed.into_iter().chain([SipAnswered { subject: subject(), port: 5_060 }.into()]).collect()
 }
@@ -405,15 +405,15 @@ fn failovers() -> Vec<Event> {
     let policy = [None, Some(LeaseAbsence::Stopped(3_600)), Some(LeaseAbsence::ShutDown)].map(|absence| {
         LeasePolicySet { host, policy: LeasePolicy { seconds: 15, unplugs: true, absence } }.into()
     });
-    let after = VpsSpec { options: vec![VpsOption::Priority(900)], ..before.clone() };
+    let after = ServerSpec { options: vec![ServerOption::Priority(900)], ..before.clone() };
     let work = JobKind::Stop { grace_seconds: 60 };
     let others = [
-        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        ServerChanged { server: SERVER, after, before, is_live: false }.into(),
         JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System }.into(),
         JobPlanned { job: JOB, steps: vec![Step::AwaitIdle, Step::Stop], cause: None }.into(),
         JobStepDone { job: JOB, step: Step::AwaitIdle, output: Output::Overdue }.into(),
         JobDeadlineSet { job: JOB, seconds: 1_800 }.into(),
-        LeasesWaived { servers: vec![VPS], is_waived: true }.into(),
+        LeasesWaived { servers: vec![SERVER], is_waived: true }.into(),
         DrainSet { host, is_draining: true, deadline_seconds: 1_800 }.into(),
     ];
     policies.into_iter().chain(policy).chain(others).collect()
@@ -435,11 +435,11 @@ fn outside() -> Vec<Event> {
         Repository { location: "s3:s3.example.net/pbx".to_owned(), secrets: sealed(), keeps_state: true };
     let others = [
         JobStepDone { job: JOB, step: Step::Upload, output: Output::Uploaded(1 << 30) }.into(),
-        VpsEntered { subject: subject(), access: GuestAccess::Export(Some(POINT)) }.into(),
+        ServerEntered { subject: subject(), access: GuestAccess::Export(Some(POINT)) }.into(),
         RepositoryDefined { dataset: dataset(), repository }.into(),
         StateBackedUp { dataset: dataset() }.into(),
         StateRestored { previous: ClusterId::new([7; 16]), saved_at: AT, by: Actor::System }.into(),
-        VpsAdopted { subject: subject(), epoch: Epoch::new(3) }.into(),
+        ServerAdopted { subject: subject(), epoch: Epoch::new(3) }.into(),
     ];
     started.into_iter().chain(done).chain(others).collect()
 }
@@ -477,8 +477,8 @@ fn sites() -> Vec<Event> {
         ScheduleDefined { schedule }.into(),
         SiteRemoved { site: site() }.into(),
         SiteJudged { site: site(), problem }.into(),
-        SitePointExpected { site: site(), vps: VPS, point: POINT, place: place(1) }.into(),
-        SitePointReceived { vps: VPS, point: POINT, at: AT, bytes: 1 << 20, answers_sip: true }.into(),
+        SitePointExpected { site: site(), server: SERVER, point: POINT, place: place(1) }.into(),
+        SitePointReceived { server: SERVER, point: POINT, at: AT, bytes: 1 << 20, answers_sip: true }.into(),
         SiteAllowlistSet { site: site(), networks: vec!["192.0.2.0/24".parse().expect("a network")] }.into(),
     ];
     defined.into_iter().chain(moved).chain(others).collect()
@@ -504,10 +504,10 @@ fn customers() -> Vec<Event> {
     };
     let (servers, running) = (vec![ServerUsage { subject: subject(), until: AT, usage }], vec![subject().id]);
     let before = profile(BackupExclusion::Never);
-    let after = VpsSpec { options: vec![VpsOption::Uefi(true)], ..before.clone() };
+    let after = ServerSpec { options: vec![ServerOption::Uefi(true)], ..before.clone() };
     vec![
-        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
-        VpsEntered { subject: subject(), access: GuestAccess::Console }.into(),
+        ServerChanged { server: SERVER, after, before, is_live: false }.into(),
+        ServerEntered { subject: subject(), access: GuestAccess::Console }.into(),
         PartitionSuspended {
             partition: partition(),
             reason: "unpaid".to_owned(),
@@ -529,12 +529,12 @@ fn customers() -> Vec<Event> {
 /// The variants of level 14.
 fn machines() -> Vec<Event> {
     let before = profile(BackupExclusion::Never);
-    let after = VpsSpec { options: vec![VpsOption::Iso("installer".to_owned())], ..before.clone() };
+    let after = ServerSpec { options: vec![ServerOption::Iso("installer".to_owned())], ..before.clone() };
     let steps = vec![Step::CheckHardware, Step::Migrate, Step::CheckArrival];
     vec![
-        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
-        VpsEntered { subject: subject(), access: GuestAccess::Screen }.into(),
-        VpsEntered { subject: subject(), access: GuestAccess::Password }.into(),
+        ServerChanged { server: SERVER, after, before, is_live: false }.into(),
+        ServerEntered { subject: subject(), access: GuestAccess::Screen }.into(),
+        ServerEntered { subject: subject(), access: GuestAccess::Password }.into(),
         JobPlanned { job: JOB, steps, cause: None }.into(),
         JobStepDone { job: JOB, step: Step::CheckHardware, output: Output::Done }.into(),
         JobStepDone { job: JOB, step: Step::Migrate, output: Output::Cancelled(Actor::System) }.into(),

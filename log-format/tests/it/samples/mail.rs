@@ -1,7 +1,7 @@
 //! One event of every kind about mail and the outbox, and of every variant inside.
 
 use log_format::event::*;
-use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId, VpsId};
+use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId, ServerId};
 use log_format::time::Timestamp;
 
 const KEY: SecretId = SecretId::new([0xb2; 16]);
@@ -104,7 +104,7 @@ fn outbox() -> Vec<(&'static str, Event)> {
 
 fn alerts() -> Vec<(&'static str, Event)> {
     let text = str::to_owned;
-    let server = Subject { id: VpsId::new([0xd4; 16]), name: text("pbx1"), partition: text("city-bank") };
+    let server = Subject { id: ServerId::new([0xd4; 16]), name: text("pbx1"), partition: text("city-bank") };
     let alert = |(kind, severity)| Alert {
         id: text("0123456789"),
         kind: text("server-silent"),

@@ -20,22 +20,22 @@ pub(super) fn events() -> Vec<Event> {
     let forwards =
         Some(Forwards { outside: OutsideAddress { address: new, forwards: vec![forward] }, host: Some(host) });
     let lost = Reachability { forwards, names: vec!["pbx.example.com".to_owned()] };
-    let (names, options) = (lost.names.clone(), vec![VpsOption::Reachability(lost.clone())]);
-    let remembered = VpsSpec { options, ..plain.clone() };
+    let (names, options) = (lost.names.clone(), vec![ServerOption::Reachability(lost.clone())]);
+    let remembered = ServerSpec { options, ..plain.clone() };
     let country = Country::read("FR");
     let usual = vec![UsualToll { toll: Toll { code: 33, country, is_premium: false }, at: AT }];
     let peak = TollLoad { calls: 4, minutes: 31, at_once: 2, calls_a_day: 12, minutes_a_day: 80 };
     let baseline = CallBaseline { home: Country::read("DE"), since: AT, at: AT, usual, peak };
     let always_call = AlwaysCalled(Vec::from_iter(country));
     let options = vec![
-        VpsOption::HomeOnly(true),
-        VpsOption::HomeCountry(HomeCountry(baseline.home)),
-        VpsOption::AlwaysCall(always_call.clone()),
+        ServerOption::HomeOnly(true),
+        ServerOption::HomeCountry(HomeCountry(baseline.home)),
+        ServerOption::AlwaysCall(always_call.clone()),
     ];
-    let restricted = VpsSpec { options, ..plain };
+    let restricted = ServerSpec { options, ..plain };
     let others = [
-        VpsKept { subject: subject(), point: id, until: AT }.into(),
-        VpsUndeleted { subject: subject(), epoch: Epoch::new(4) }.into(),
+        ServerKept { subject: subject(), point: id, until: AT }.into(),
+        ServerUndeleted { subject: subject(), epoch: Epoch::new(4) }.into(),
         PartitionKept { partition: acme(), until: AT, users }.into(),
         PartitionUndeleted { partition: acme(), removed_at: AT, is_complete: false }.into(),
         PartitionPurged { former: acme(), removed_at: AT, cause: PurgeCause::Asked }.into(),
@@ -45,15 +45,15 @@ pub(super) fn events() -> Vec<Event> {
         RepositoryLocated { dataset: "vault".to_owned(), host, is_remote: true }.into(),
         WebhookTested { is_accepted: true }.into(),
         ReachabilityLost { subject: subject(), lost }.into(),
-        ServerRemembered { vps: subject().id, profile: remembered }.into(),
+        ServerRemembered { server: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
         CallBaselineLearned { subject: subject(), baseline }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
-        ServerRemembered { vps: subject().id, profile: restricted }.into(),
+        ServerRemembered { server: subject().id, profile: restricted }.into(),
         carried_record(),
     ];
-    let purges = PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into());
+    let purges = PurgeCause::ALL.map(|cause| ServerPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {
         let (job, lost_since) = (Some(JobId::new([0xe2; 16])), Some(Timestamp::from_seconds(1_767_322_967)));
         let outage =
@@ -82,9 +82,9 @@ pub(super) fn inbound_ports() -> Vec<Event> {
         rule(Protocol::Tcp, 80, 80, vec![OpenTo::Everybody]),
         rule(Protocol::Tcp, 443, 443, vec![OpenTo::Phones, office]),
     ];
-    let options = vec![VpsOption::Ports(InboundPorts { rules, closes_others: true })];
-    let closed = VpsSpec { options, ..profile(BackupExclusion::Never) };
-    vec![ServerRemembered { vps: subject().id, profile: closed }.into()]
+    let options = vec![ServerOption::Ports(InboundPorts { rules, closes_others: true })];
+    let closed = ServerSpec { options, ..profile(BackupExclusion::Never) };
+    vec![ServerRemembered { server: subject().id, profile: closed }.into()]
 }
 
 pub(super) fn phones_way() -> Vec<Event> {
@@ -216,8 +216,8 @@ pub(super) fn toll_stops() -> Vec<Event> {
     let prefixes = vec!["002345".to_owned()];
     let leads = vec!["*67".to_owned()];
     let stop = TollStop { burst: vec![somalia], spared: Some(vec![turkey]), since: AT, leads, is_e164: true };
-    let options = vec![VpsOption::TrunkPrefixes(TrunkPrefixes(prefixes.clone())), VpsOption::TollStop(stop)];
-    let stopped = VpsSpec { options, ..profile(BackupExclusion::Never) };
+    let options = vec![ServerOption::TrunkPrefixes(TrunkPrefixes(prefixes.clone())), ServerOption::TollStop(stop)];
+    let stopped = ServerSpec { options, ..profile(BackupExclusion::Never) };
     let dialling = Dialling {
         home,
         confirmed_in: home,
@@ -233,7 +233,7 @@ pub(super) fn toll_stops() -> Vec<Event> {
         DiallingLearned { subject: subject(), dialling }.into(),
         HomeCountrySet { partition: Some(partition.clone()), country: home }.into(),
         TollsAllowed { subject: subject(), tolls: vec![somalia] }.into(),
-        ServerRemembered { vps: subject().id, profile: stopped }.into(),
+        ServerRemembered { server: subject().id, profile: stopped }.into(),
         PartitionTollsSet { partition, mode, always_call: AlwaysCalled::default() }.into(),
     ]
 }

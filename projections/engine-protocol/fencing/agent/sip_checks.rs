@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::AgentAction;
 use crate::fencing::SipTarget;
@@ -83,7 +83,7 @@ impl SipCheck {
 /// It has one entry for each order.
 #[derive(Debug, Clone, Default)]
 pub(super) struct SipChecks {
-    checks: BTreeMap<VpsId, SipCheck>,
+    checks: BTreeMap<ServerId, SipCheck>,
     next_round: Duration,
 }
 
@@ -91,7 +91,7 @@ impl SipChecks {
     pub(super) fn order(&mut self, targets: &[SipTarget]) {
         let mut before = std::mem::take(&mut self.checks);
         for target in targets {
-            let known = before.remove(&target.vps).filter(|known| known.target == *target);
+            let known = before.remove(&target.server).filter(|known| known.target == *target);
             let check = known.unwrap_or_else(|| SipCheck {
                 target: target.clone(),
                 status: ServerStatus::Undisturbed,
@@ -99,7 +99,7 @@ impl SipChecks {
                 round: None,
                 ended: None,
             });
-            self.checks.insert(target.vps, check);
+            self.checks.insert(target.server, check);
         }
     }
 
@@ -140,8 +140,8 @@ impl SipChecks {
         Some(AgentAction::AskSip(check.target.clone()))
     }
 
-    pub(super) fn answered(&mut self, vps: VpsId, now: Duration) -> Option<&SipTarget> {
-        let check = self.checks.get_mut(&vps)?;
+    pub(super) fn answered(&mut self, server: ServerId, now: Duration) -> Option<&SipTarget> {
+        let check = self.checks.get_mut(&server)?;
         check.has_answered = true;
         if check.round.is_some() {
             check.end_round(now);
@@ -150,12 +150,12 @@ impl SipChecks {
     }
 
     /// Whether a server has answered this host before, and no longer does.
-    pub(super) fn has_fallen_silent(&self, vps: VpsId, now: Duration) -> bool {
+    pub(super) fn has_fallen_silent(&self, server: ServerId, now: Duration) -> bool {
         #[cfg(bug = "kernel_speaks_for_server")]
         if log_format::planted::is_on("kernel_speaks_for_server") {
             return false;
         }
-        self.checks.get(&vps).is_some_and(|check| {
+        self.checks.get(&server).is_some_and(|check| {
             check.is_pursued() && check.round.is_some_and(|round| round.began + ROUND_LASTS <= now)
         })
     }

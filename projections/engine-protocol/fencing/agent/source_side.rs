@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::{AgentAction, Frame, Gateway, LocalServer, NoticeKind};
 
@@ -44,13 +44,13 @@ struct Server {
 #[derive(Debug, Clone, Default)]
 pub(super) struct SourceSide {
     /// It has one entry for each server that is held.
-    servers: BTreeMap<VpsId, Server>,
+    servers: BTreeMap<ServerId, Server>,
     last_tick: Duration,
 }
 
 impl SourceSide {
     pub(super) fn is_replaced(&self, held: &LocalServer) -> bool {
-        self.servers.get(&held.vps).is_some_and(|server| held.gate.epoch < server.replaced_in)
+        self.servers.get(&held.server).is_some_and(|server| held.gate.epoch < server.replaced_in)
     }
 
     pub(super) fn tick(
@@ -65,7 +65,7 @@ impl SourceSide {
         let before = std::mem::take(&mut self.servers);
         let mut has_opened = false;
         for own in held {
-            let mut server = before.get(&own.vps).copied().unwrap_or_default();
+            let mut server = before.get(&own.server).copied().unwrap_or_default();
             let gateway = gateway_of(&own.network);
             let is_open = own.gate.is_open(now);
             let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= own.gate.epoch;
@@ -76,10 +76,10 @@ impl SourceSide {
             });
             server.promised_since.take_if(|_| is_open);
             if server.has_listened(now) && gateway.is_fresh(now) {
-                acts.push(AgentAction::Renew(own.vps, now));
+                acts.push(AgentAction::Renew(own.server, now));
                 has_opened = true;
             }
-            self.servers.insert(own.vps, server);
+            self.servers.insert(own.server, server);
         }
         // The budget lets many servers open only one after the other. Those that wait are still here.
         for server in self.servers.values_mut().filter(|server| has_opened && server.listening.is_some()) {
@@ -90,14 +90,14 @@ impl SourceSide {
     /// The next question for the address of a server that is about to open.
     pub(super) fn ask(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
         let rank = |own: &LocalServer| {
-            let server = self.servers.get(&own.vps)?;
+            let server = self.servers.get(&own.server)?;
             let questions = server.listening?.questions;
             let is_claimed = now < own.gate.claimed_at + ASK_INTERVAL;
             let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
         let (_, own) = held.iter().filter_map(|own| Some((rank(own)?, own))).min_by_key(|(rank, _)| *rank)?;
-        let server = self.servers.get_mut(&own.vps)?;
+        let server = self.servers.get_mut(&own.server)?;
         server.listening.as_mut()?.questions += 1;
         server.asked_at = Some(now);
         Some(AgentAction::Send(own.network.clone(), Frame::WhoHas(own.address, None)))
@@ -105,7 +105,7 @@ impl SourceSide {
 
     /// Another machine has answered for a server's address.
     pub(super) fn note_rival(&mut self, held: &LocalServer, now: Duration) {
-        if let Some(listening) = self.servers.get_mut(&held.vps).and_then(|server| server.listening.as_mut())
+        if let Some(listening) = self.servers.get_mut(&held.server).and_then(|server| server.listening.as_mut())
         {
             *listening = Listening { since: now, questions: 0 };
         }
@@ -119,12 +119,12 @@ impl SourceSide {
         (is_reached, now): (bool, Duration),
         acts: &mut Vec<AgentAction>,
     ) -> bool {
-        let server = self.servers.entry(held.vps).or_default();
+        let server = self.servers.entry(held.server).or_default();
         if notice == NoticeKind::Replaced {
             server.replaced_in = server.replaced_in.max(epoch);
         } else if notice == NoticeKind::Ask && held.gate.epoch < epoch {
             // The claims of a takeover that was cancelled are of no use to somebody who has recorded them.
-            acts.push(AgentAction::Confirm(held.vps, epoch));
+            acts.push(AgentAction::Confirm(held.server, epoch));
         }
         let is_due = server.answered_at.is_none_or(|at| at + ANSWER_INTERVAL <= now);
         let is_here = is_due

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 
 use super::{AgentAction, Frame, Gateway, NoticeKind, ServerStatus};
 use crate::fencing::{WatchMode, WatchStatus, SipTarget, WatchedServer};
@@ -148,7 +148,7 @@ impl Server {
 /// It has one entry for each order.
 #[derive(Debug, Clone, Default)]
 pub(super) struct StandbySide {
-    servers: BTreeMap<(VpsId, HostId), Server>,
+    servers: BTreeMap<(ServerId, HostId), Server>,
     last_tick: Duration,
     next_ask: Duration,
     next_claim: Duration,
@@ -158,7 +158,7 @@ impl StandbySide {
     pub(super) fn order(&mut self, watched: &[WatchedServer], now: Duration) {
         let mut before = std::mem::take(&mut self.servers);
         for order in watched {
-            let key = (order.vps, order.holder);
+            let key = (order.server, order.holder);
             let known = before.remove(&key).filter(|known| known.order.network == order.network);
             let server = match known {
                 // The claims of an earlier takeover say nothing about this one.
@@ -181,7 +181,7 @@ impl StandbySide {
     }
 
     pub(super) fn status_of(&self, target: &SipTarget) -> ServerStatus {
-        match self.servers.get(&(target.vps, target.holder)) {
+        match self.servers.get(&(target.server, target.holder)) {
             Some(server) if server.order.mode == WatchMode::Replace => ServerStatus::Healthy,
             Some(server) if server.has_answered_itself() => ServerStatus::InDoubt,
             Some(_) => ServerStatus::Undisturbed,
@@ -217,7 +217,7 @@ impl StandbySide {
 
     /// The next question for a server. A kernel's answer does not count for one whose PBX has
     /// fallen silent, unless its port knows that it serves others.
-    pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(VpsId) -> bool, now: Duration) -> Option<AgentAction> {
+    pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(ServerId) -> bool, now: Duration) -> Option<AgentAction> {
         let rank = |server: &&mut Server| {
             let is_undecided = (1..MISSES).contains(&server.misses);
             (!server.holder.is_undecided(), !is_undecided, server.asked_at)
@@ -225,12 +225,12 @@ impl StandbySide {
         let server = self.servers.values_mut().filter(|server| server.is_arp_due(now)).min_by_key(rank)?;
         server.asked_at = Some(now);
         server.is_awaited = true;
-        let WatchedServer { vps, address, mac, .. } = server.order;
+        let WatchedServer { server: server_id, address, mac, .. } = server.order;
         #[cfg(bug = "served_phones_ignored")]
-        if log_format::planted::is_on("served_phones_ignored") && has_fallen_silent(vps) {
+        if log_format::planted::is_on("served_phones_ignored") && has_fallen_silent(server_id) {
             return None;
         }
-        let frame = match has_fallen_silent(vps) {
+        let frame = match has_fallen_silent(server_id) {
             true => Frame::WhoServes(address, mac),
             false => Frame::WhoHas(address, Some(mac)),
         };
@@ -248,10 +248,10 @@ impl StandbySide {
         let (asks, claims) = (self.next_ask <= now, self.next_claim <= now);
         self.next_ask = if asks { now + ASK_INTERVAL } else { self.next_ask };
         self.next_claim = if claims { now + CLAIM_INTERVAL } else { self.next_claim };
-        let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(VpsId, Epoch)>> = BTreeMap::new();
+        let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(ServerId, Epoch)>> = BTreeMap::new();
         let mut is_dense = false;
         for server in self.servers.values_mut() {
-            let WatchedServer { vps, holder, epoch, mode, .. } = server.order;
+            let WatchedServer { server: server_id, holder, epoch, mode, .. } = server.order;
             let claim = server.claim(now);
             let is_counting = server.claims.is_some() && !server.is_fenced();
             is_dense |= is_counting;
@@ -263,7 +263,7 @@ impl StandbySide {
             notices
                 .entry((server.order.network.clone(), notice.0, holder))
                 .or_default()
-                .push((vps, notice.1));
+                .push((server_id, notice.1));
         }
         let frame =
             |((network, notice, host), servers)| AgentAction::Send(network, Frame::NoticeKind(notice, host, servers));
@@ -293,7 +293,7 @@ impl StandbySide {
             let holds = is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
             let has_answered = holds || server.has_answered_lately(now);
             WatchStatus {
-                vps: server.order.vps,
+                server: server.order.server,
                 epoch: server.order.epoch,
                 answers: (has_answered || is_silent).then_some(has_answered),
                 is_fenced: is_ticking && server.is_fenced(),

@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 use log_format::event::Privilege::{
     AuditEdit, AuditExport, AuditRead, CallsRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead,
     MailEdit, PartitionEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead,
-    StorageEdit, TokenAdmin, UserEdit, UserRead, VpsEdit, VpsEnter, VpsOperate, VpsRead, VpsTakeover,
-    VpsTakeoverForce,
+    StorageEdit, TokenAdmin, UserEdit, UserRead, ServerEdit, ServerEnter, ServerOperate, ServerRead, ServerTakeover,
+    ServerTakeoverForce,
 };
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 
@@ -25,12 +25,12 @@ pub const OF_OWN_SYSTEMS: [Privilege; 3] = [SipRead, SipBlock, SipLists];
 /// Maximum custom roles.
 const MAX_ROLES: usize = 4_096;
 
-const VIEW: [Privilege; 4] = [SipRead, HostRead, LogRead, VpsRead];
-const OPERATE: [Privilege; 4] = [SipBlock, SipLists, HostOperate, VpsOperate];
+const VIEW: [Privilege; 4] = [SipRead, HostRead, LogRead, ServerRead];
+const OPERATE: [Privilege; 4] = [SipBlock, SipLists, HostOperate, ServerOperate];
 
 pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
     let (audit, manage) =
-        ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, VpsEdit, VpsEnter]);
+        ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, ServerEdit, ServerEnter]);
     let role = |name: &str, groups: &[&[Privilege]]| Role {
         name: name.to_owned(),
         partition: SYSTEM.to_owned(),
@@ -65,7 +65,7 @@ pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
 pub(super) const fn only_reads(privilege: Privilege) -> bool {
     matches!(
         privilege,
-        SipRead | HostRead | LogRead | VpsRead | UserRead | AuditRead | AuditExport | CallsRead
+        SipRead | HostRead | LogRead | ServerRead | UserRead | AuditRead | AuditExport | CallsRead
     )
 }
 
@@ -73,10 +73,10 @@ pub(super) const fn only_reads(privilege: Privilege) -> bool {
 pub(super) const fn is_of_system(privilege: Privilege) -> bool {
     match privilege {
         SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit | HostMembers
-        | LogRead | MailEdit | PartitionEdit | AuditEdit | VpsTakeover | VpsTakeoverForce | StorageEdit
+        | LogRead | MailEdit | PartitionEdit | AuditEdit | ServerTakeover | ServerTakeoverForce | StorageEdit
         | ReplicationEdit => true,
-        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | VpsRead | VpsOperate
-        | VpsEdit | VpsEnter | CallsRead => false,
+        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | ServerRead | ServerOperate
+        | ServerEdit | ServerEnter | CallsRead => false,
     }
 }
 

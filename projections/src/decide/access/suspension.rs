@@ -1,7 +1,7 @@
 //! Suspended partitions, and which users that shuts out.
 
 use log_format::event::PartitionSuspended;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ pub struct Suspension {
     /// The provider's reason; may be empty.
     pub reason: String,
     /// The servers that start when it ends.
-    pub running: Vec<VpsId>,
+    pub running: Vec<ServerId>,
     /// Whether the cluster is removing the partition with all that it has.
     pub is_removed: bool,
 }

@@ -580,9 +580,9 @@ pub(in crate::decide) fn is_member_itself(
 /// Decides on removing a host; the last one must stay.
 pub(in crate::decide) fn remove(model: &Model, removed: HostRemoved) -> Result<Vec<Event>, Rejection> {
     let host = removed.host;
-    if let Some(vps) = model.compute.servers().find(|vps| vps.place.host == host) {
-        let name = &vps.profile.name;
-        let advice = match model.compute.taken_over_by(vps.id).map(|away| &away.site) {
+    if let Some(server) = model.compute.servers().find(|server| server.place.host == host) {
+        let name = &server.profile.name;
+        let advice = match model.compute.taken_over_by(server.id).map(|away| &away.site) {
             Some(site) => {
                 format!("fetch it to another one with `palisade site failback {site} {name} --to HOST`")
             }

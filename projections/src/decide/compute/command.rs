@@ -21,9 +21,9 @@ use log_format::event::{
     AddressSpan, BackupExclusion, BackupTarget, BridgeState, Capacity, Condition, ReplicationInterval, Dataset, EngineKind,
     FailoverMode, FailoverPolicy, FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer,
     LeasePolicy, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
-    PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
+    PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, ServerNetwork, ServerOption,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, RunId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, RunId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +60,7 @@ pub struct NicRequest {
 
 /// A virtual server to be made. The cluster chooses what is not given.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewVps {
+pub struct NewServer {
     /// The server's name.
     pub name: String,
     /// The template or image from which the server is created.
@@ -87,7 +87,7 @@ pub struct NewVps {
     pub is_on: bool,
 }
 
-impl NewVps {
+impl NewServer {
     /// A request for a server that is started at once and has default settings.
     pub fn named(name: &str, source: Source) -> Self {
         Self {
@@ -109,7 +109,7 @@ impl NewVps {
 
 /// New settings of a virtual server; those that are not given stay.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct VpsChange {
+pub struct ServerChange {
     /// The server's new name.
     pub name: Option<String>,
     /// The new MAC address of the primary card.
@@ -139,7 +139,7 @@ pub struct SealedSetup {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewClone {
     /// The server that is copied.
-    pub original: VpsId,
+    pub original: ServerId,
     /// The clone's name.
     pub name: String,
     /// The clone's first network card.
@@ -249,8 +249,8 @@ pub enum Report {
     /// The condition of a virtual server.
     Condition {
         /// The server.
-        vps: VpsId,
-        /// The [`Vps::generation`](super::Vps::generation) on which the host acted.
+        server: ServerId,
+        /// The [`Server::generation`](super::Vps::generation) on which the host acted.
         generation: u64,
         /// The state that the engine reported.
         condition: Condition,
@@ -277,42 +277,42 @@ pub enum Report {
     /// host is inactive.
     Due,
     /// The state of each network's bridge on the reporting host.
-    Bridges(Vec<(VpsNetwork, BridgeState)>),
+    Bridges(Vec<(ServerNetwork, BridgeState)>),
     /// Snapshots that the log lists are missing from a pool of the reporting host.
     Lost {
         /// The virtual server from which the snapshots were taken.
-        vps: VpsId,
+        server: ServerId,
         /// The pool's name.
         pool: String,
         /// The missing snapshots.
         points: Vec<RecoveryPointId>,
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
-    Measured(VpsId, RecoveryPointId, u64),
+    Measured(ServerId, RecoveryPointId, u64),
     /// The memory of the reporting host, and the room in its pools.
     Capacity(Capacity),
     /// The kinds of packets that the filters of the reporting host's servers have met.
-    Filtered(Vec<(VpsId, Vec<Filtered>)>),
+    Filtered(Vec<(ServerId, Vec<Filtered>)>),
     /// A server of the reporting host has answered OPTIONS on this port.
-    SipAnswered(VpsId, u16),
+    SipAnswered(ServerId, u16),
     /// A server of the reporting host stays silent in the run that the log knows since this time.
-    Silent(VpsId, Timestamp),
+    Silent(ServerId, Timestamp),
     /// New terms for the leases of the reporting host. They replace only the terms that the log has
     /// since this time, so a late report changes nothing.
     LeasePolicy(Timestamp, LeasePolicy),
     /// These servers of the reporting host need no lease.
-    Waive(Vec<VpsId>),
+    Waive(Vec<ServerId>),
     /// These servers of the reporting host have a lease again. The log has waived each since the
     /// given time.
-    Leased(Vec<(VpsId, Timestamp)>),
+    Leased(Vec<(ServerId, Timestamp)>),
     /// The leader knows that the lease which this takeover waits for has ended.
     Lapsed(JobId),
     /// The leader knows that the lease of this server has ended, and its host is down.
-    FailOver(VpsId),
+    FailOver(ServerId),
     /// The usage of a day that is over.
     Usage(UsageReport),
     /// The size of the volume of a server on the reporting host, as a quota counts it.
-    VolumeSize(VpsId, u64),
+    VolumeSize(ServerId, u64),
     /// A fault of a host has begun, or is over.
     Fault(FaultObserved),
     /// The phones are back that this job has interrupted, or the wait for them is over.
@@ -320,7 +320,7 @@ pub enum Report {
     /// The leader finds that the cluster lacks a safe default that no user has chosen against.
     FirstDefaults,
     /// How routine copies of the reporting host's servers have got on, each in this run.
-    Routines(Vec<(VpsId, RunId, RoutineResult)>),
+    Routines(Vec<(ServerId, RunId, RoutineResult)>),
     /// The host has removed snapshots that routine copies had displaced.
     SpentRemoved(Vec<Leftover>),
     /// The host has stopped its servers, since its machine shuts down.
@@ -330,15 +330,15 @@ pub enum Report {
     /// A report about fencing by gateways.
     Fencing(FencingReport),
     /// A server of the reporting host serves, after an outage that the log has or lacks.
-    Serves(VpsId, super::ServiceReport),
+    Serves(ServerId, super::ServiceReport),
     /// Whether the reporting host has the folder of this dataset's repository from another machine.
     Mounted(String, bool),
     /// The requests an hour that this hook of the reporting host names.
     HookLimit(String, Option<u32>),
     /// What the reporting host has learned of its server's calls.
-    CallBaseline(VpsId, Box<log_format::event::CallBaseline>),
+    CallBaseline(ServerId, Box<log_format::event::CallBaseline>),
     /// The calls of its server look like toll fraud.
-    Fraud(VpsId),
+    Fraud(ServerId),
     /// The settings that any event has set. The leader reads the log for them once.
     EarlierChoices(BTreeSet<Choice>),
     /// The public addresses of the reporting host's machine. Once after an upgrade, also the
@@ -349,7 +349,7 @@ pub enum Report {
     /// The reporting host has made a test call by itself.
     TestCall {
         /// The server.
-        vps: VpsId,
+        server: ServerId,
         /// Why it was made.
         occasion: log_format::event::TestCallOccasion,
         /// The task that has caused it.
@@ -358,9 +358,9 @@ pub enum Report {
         call: log_format::event::TestCall,
     },
     /// How the reporting host's server writes numbers.
-    Dialling(VpsId, Box<log_format::event::Dialling>),
+    Dialling(ServerId, Box<log_format::event::Dialling>),
     /// The destinations that a burst of calls should close to its server.
-    TollStop(VpsId, Box<log_format::event::TollStop>),
+    TollStop(ServerId, Box<log_format::event::TollStop>),
 }
 
 /// A setting whose value does not show whether it was chosen, since that may be the old default.
@@ -369,7 +369,7 @@ pub enum Choice {
     /// The scope of blocks.
     BlockScope,
     /// Whether this server is restarted when it is silent.
-    Restart(VpsId),
+    Restart(ServerId),
 }
 
 /// A command about virtual servers.
@@ -390,13 +390,13 @@ pub enum ComputeCommand {
         site: PoolSite,
     },
     /// Add a network.
-    AddNetwork(VpsNetwork, NetworkServices, NetworkPolicy),
+    AddNetwork(ServerNetwork, NetworkServices, NetworkPolicy),
     /// Change the network with this name, and its policy.
     ChangeNetwork(String, NetworkChange, PolicyChange),
     /// Remove a network.
     RemoveNetwork(String),
     /// Make a virtual server with these options, and perhaps with SSH keys, variables or SIP accounts.
-    Create(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    Create(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     /// Make a virtual server from another one, on the same host.
     Clone(NewClone),
     /// Make a virtual server from a backup or a recovery point, on the host that has it.
@@ -411,19 +411,19 @@ pub enum ComputeCommand {
         with_trunks: bool,
     },
     /// Change a virtual server, and set these options.
-    Change(VpsId, VpsChange, Vec<VpsOption>),
+    Change(ServerId, ServerChange, Vec<ServerOption>),
     /// Start a virtual server.
-    Start(VpsId),
+    Start(ServerId),
     /// Stop a virtual server, with this grace period in seconds or else its configured one.
-    Stop(VpsId, Option<u32>),
+    Stop(ServerId, Option<u32>),
     /// Delete a virtual server and its recovery points. Its backups stay, and for some days its data.
-    Delete(VpsId),
+    Delete(ServerId),
     /// Move a virtual server to this host; `None`: back to its previous host.
-    Move(VpsId, Option<HostId>),
+    Move(ServerId, Option<HostId>),
     /// Continue a virtual server on another host, from a recovery point there.
     Takeover {
         /// The virtual server.
-        vps: VpsId,
+        server: ServerId,
         /// The host that holds the recovery point and takes the server over.
         to: HostId,
         /// The recovery point; `None`: the newest.
@@ -434,7 +434,7 @@ pub enum ComputeCommand {
         reason: String,
     },
     /// Test-boot a server's newest recovery point on this host, without a network.
-    RestoreTestOnHost(VpsId, HostId),
+    RestoreTestOnHost(ServerId, HostId),
     /// Test-boot a backup or a recovery point, without a network.
     RestoreTest(RecoveryPointId),
     /// Remove a backup or a recovery point from every pool that has it.
@@ -454,19 +454,19 @@ pub enum ComputeCommand {
     /// Remove a dataset. The flag says whether its backups are removed too.
     RemoveDataset(String, bool),
     /// Give a server another address, on its card on that network's bridge or on a new card.
-    AddAddress(VpsId, NicRequest),
+    AddAddress(ServerId, NicRequest),
     /// Remove an address from a server. A card is removed with its last address.
-    RemoveAddress(VpsId, IpAddr),
+    RemoveAddress(ServerId, IpAddr),
     /// Replace one of a server's addresses.
-    ChangeAddress(VpsId, IpAddr, NicRequest),
+    ChangeAddress(ServerId, IpAddr, NicRequest),
     /// Record that the caller enters a virtual server, if the caller may.
-    Enter(VpsId, GuestAccess),
+    Enter(ServerId, GuestAccess),
     /// Stop a virtual server and start it again.
-    Restart(VpsId),
+    Restart(ServerId),
     /// Take a snapshot of a virtual server, and keep it under this label.
-    Snapshot(VpsId, String),
+    Snapshot(ServerId, String),
     /// Remove a virtual server's snapshot with this label.
-    RemoveSnapshot(VpsId, String),
+    RemoveSnapshot(ServerId, String),
     /// Give the server of this snapshot, recovery point or backup the data that it had then.
     Rollback(RecoveryPointId),
     /// Add an image.
@@ -482,7 +482,7 @@ pub enum ComputeCommand {
     /// Grow or remove a pool.
     ChangePool(PoolRef, PoolChange),
     /// Interrupt a virtual server at a moment without a call, or after so many seconds.
-    WhenIdle(VpsId, IdleWork, u32),
+    WhenIdle(ServerId, IdleWork, u32),
     /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
     /// call, or after so many seconds.
     Drain(HostId, u32),
@@ -497,19 +497,19 @@ pub enum ComputeCommand {
     /// Choose the partitions that may put servers on a network of the provider.
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
-    MoveLive(VpsId, HostId),
+    MoveLive(ServerId, HostId),
     /// Move a server to this pool; with a deadline in seconds, at a moment without a call.
-    MoveToPool(VpsId, PoolRef, Option<u32>),
+    MoveToPool(ServerId, PoolRef, Option<u32>),
     /// Let the days and months of usage follow the time zone with this name.
     SetBillingZone(String),
     /// Like `Create`, on the host that spreads the servers best.
-    CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     /// Change the cluster's defaults.
     SetDefaults(DefaultsChange),
     /// Copy a server now, with each of its replication jobs.
-    Replicate(VpsId),
+    Replicate(ServerId),
     /// Back a server up now, with each of its backup jobs.
-    BackUp(VpsId),
+    BackUp(ServerId),
     /// A command about routed networks, tunnels or forwards.
     Routing(RoutingCommand),
     /// Changes how long calls are kept.
@@ -523,26 +523,26 @@ pub enum ComputeCommand {
     /// A command about certificates.
     Certificate(CertificateCommand),
     /// Delete a virtual server and erase its data at once, or erase that of a deleted one.
-    Purge(VpsId),
+    Purge(ServerId),
     /// Bring a deleted server back, perhaps under a new name.
-    Undelete(VpsId, Option<String>),
+    Undelete(ServerId, Option<String>),
     /// Keep as data left behind the volume in this pool of a server that lives on another host.
-    LeaveBehind(PoolRef, VpsId),
+    LeaveBehind(PoolRef, ServerId),
     /// Give a server no address that another machine on the network has.
     Probed(Box<Probed>),
     /// A command about the test calls of a server.
-    TestCall(VpsId, TestCallCommand),
+    TestCall(ServerId, TestCallCommand),
     /// Sets the home country of the cluster or of a customer.
     SetHome(log_format::event::HomeCountrySet),
     /// Lets a server make all calls again, and takes the stopped destinations for usual.
-    AllowTolls(VpsId),
+    AllowTolls(ServerId),
 }
 
 impl ComputeCommand {
     /// Makes a server. Options that have their default are left out.
-    pub fn create(new: NewVps, mut options: Vec<VpsOption>, setup: Option<SealedSetup>) -> Self {
+    pub fn create(new: NewServer, mut options: Vec<ServerOption>, setup: Option<SealedSetup>) -> Self {
         // A new server's filter is on unless it is named, even with the value of older servers.
-        options.retain(|option| !option.is_default() || matches!(option, VpsOption::AddressFilter(_)));
+        options.retain(|option| !option.is_default() || matches!(option, ServerOption::AddressFilter(_)));
         Self::Create(new, options, setup)
     }
 
@@ -557,7 +557,7 @@ impl ComputeCommand {
     }
 
     /// Adds a network without name servers, NAT and policy.
-    pub fn add_plain_network(network: VpsNetwork) -> Self {
+    pub fn add_plain_network(network: ServerNetwork) -> Self {
         Self::AddNetwork(network, NetworkServices::default(), NetworkPolicy::default())
     }
 

@@ -27,7 +27,7 @@ pub(in crate::decide) fn decide(
     let mut events = dispatch(&rules, asked)?;
     if is_report {
         // A takeover or a failback ends, and leaves the server of a suspended partition stopped.
-        let is_start = |event: &Event| event.kind() == log_format::event::Kind::VpsPowerSet;
+        let is_start = |event: &Event| event.kind() == log_format::event::Kind::ServerPowerSet;
         events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
     } else if !is_resumption {
         rules.refuse_start_while_suspended(&events)?;
@@ -84,48 +84,48 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::KeepCalls(change) => rules.keep_calls(change),
         ComputeCommand::SetTolls(set) => rules.set_customer_tolls(set),
         ComputeCommand::SetHome(set) => rules.set_home(set),
-        ComputeCommand::AllowTolls(vps) => rules.allow_tolls(vps),
+        ComputeCommand::AllowTolls(server) => rules.allow_tolls(server),
         ComputeCommand::ReadCalls(systems, has_messages) => rules.read_calls(&systems, has_messages),
-        ComputeCommand::Replicate(vps) => rules.copy_now(vps, false),
-        ComputeCommand::BackUp(vps) => rules.copy_now(vps, true),
-        ComputeCommand::Enter(vps, access) => rules.enter(vps, access),
-        ComputeCommand::TestCall(vps, asked) => rules.decide_test_call(vps, asked),
-        ComputeCommand::Restart(vps) => rules.restart(vps),
-        ComputeCommand::Snapshot(vps, label) => rules.take_snapshot(vps, label),
-        ComputeCommand::RemoveSnapshot(vps, label) => rules.remove_snapshot(vps, &label),
+        ComputeCommand::Replicate(server) => rules.copy_now(server, false),
+        ComputeCommand::BackUp(server) => rules.copy_now(server, true),
+        ComputeCommand::Enter(server, access) => rules.enter(server, access),
+        ComputeCommand::TestCall(server, asked) => rules.decide_test_call(server, asked),
+        ComputeCommand::Restart(server) => rules.restart(server),
+        ComputeCommand::Snapshot(server, label) => rules.take_snapshot(server, label),
+        ComputeCommand::RemoveSnapshot(server, label) => rules.remove_snapshot(server, &label),
         ComputeCommand::Rollback(point) => rules.roll_back(point),
         ComputeCommand::AddImage(new) => rules.add_image(new),
         ComputeCommand::OfferImage(name, offer) => rules.offer_image(&name, offer),
         ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
-        ComputeCommand::Clone(new) => rules.clone_vps(new),
+        ComputeCommand::Clone(new) => rules.clone_server(new),
         ComputeCommand::Restore { point, name, card, with_trunks } => {
             rules.restore(NewRestore { point, name, card, with_trunks, partition: None })
         }
-        ComputeCommand::Change(vps, change, options) => rules.change(vps, change, options),
-        ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
+        ComputeCommand::Change(server, change, options) => rules.change(server, change, options),
+        ComputeCommand::AddAddress(server, request) => rules.add_address(server, request),
         ComputeCommand::Probed(probed) => dispatch_probed(rules, *probed),
-        ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
-        ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
-        ComputeCommand::Start(vps) => rules.set_power(vps, true, None),
-        ComputeCommand::Stop(vps, grace) => rules.set_power(vps, false, grace),
-        ComputeCommand::Delete(vps) => rules.delete(vps, false),
-        ComputeCommand::Purge(vps) => rules.delete(vps, true),
-        ComputeCommand::Undelete(vps, name) => rules.undelete(vps, name, None),
-        ComputeCommand::LeaveBehind(place, vps) => rules.leave_behind(&place, vps),
-        ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
-        ComputeCommand::MoveLive(vps, to) => rules.move_live(vps, to),
-        ComputeCommand::MoveToPool(vps, to, seconds) => rules.move_to_pool(vps, &to, seconds),
-        ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
-            rules.take_over(vps, (to, point), is_forced, reason)
+        ComputeCommand::RemoveAddress(server, address) => rules.remove_address(server, address),
+        ComputeCommand::ChangeAddress(server, address, request) => rules.change_address(server, address, request),
+        ComputeCommand::Start(server) => rules.set_power(server, true, None),
+        ComputeCommand::Stop(server, grace) => rules.set_power(server, false, grace),
+        ComputeCommand::Delete(server) => rules.delete(server, false),
+        ComputeCommand::Purge(server) => rules.delete(server, true),
+        ComputeCommand::Undelete(server, name) => rules.undelete(server, name, None),
+        ComputeCommand::LeaveBehind(place, server) => rules.leave_behind(&place, server),
+        ComputeCommand::Move(server, to) => rules.move_server(server, to),
+        ComputeCommand::MoveLive(server, to) => rules.move_live(server, to),
+        ComputeCommand::MoveToPool(server, to, seconds) => rules.move_to_pool(server, &to, seconds),
+        ComputeCommand::Takeover { server, to, point, is_forced, reason } => {
+            rules.take_over(server, (to, point), is_forced, reason)
         }
-        ComputeCommand::RestoreTestOnHost(vps, host) => rules.restore_test_on_host(vps, host),
+        ComputeCommand::RestoreTestOnHost(server, host) => rules.restore_test_on_host(server, host),
         ComputeCommand::RestoreTest(point) => rules.restore_test(point),
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
         ComputeCommand::Batch(asked) => rules.decide_for_batch(asked),
         ComputeCommand::Certificate(asked) => rules.decide_for_certificate(asked),
         ComputeCommand::Cancel(job) => rules.cancel(job),
         ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
-        ComputeCommand::WhenIdle(vps, work, seconds) => rules.when_idle(vps, work, seconds),
+        ComputeCommand::WhenIdle(server, work, seconds) => rules.when_idle(server, work, seconds),
         ComputeCommand::Drain(host, seconds) => rules.drain(host, seconds),
         ComputeCommand::Undrain(host, seconds) => rules.undrain(host, seconds),
         ComputeCommand::RemoveSchedule(name) => rules.remove_schedule(&name),
@@ -145,10 +145,10 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
         RoutingCommand::SetEncryption { encrypt, rotates } => rules.set_encryption(encrypt, rotates),
         RoutingCommand::SetFence(name, fence) => rules.set_fence(&name, fence),
         RoutingCommand::SetReach(name, reaches) => rules.set_reach(&name, reaches),
-        RoutingCommand::AddForward(vps, forward, at) => rules.add_forward(vps, forward, at),
-        RoutingCommand::RemoveForward(vps, protocol, ports) => rules.remove_forward(vps, protocol, ports),
-        RoutingCommand::MoveForwards(vps, at) => rules.move_forwards(vps, at),
-        RoutingCommand::ChangePorts(vps, change) => rules.change_ports(vps, &change),
+        RoutingCommand::AddForward(server, forward, at) => rules.add_forward(server, forward, at),
+        RoutingCommand::RemoveForward(server, protocol, ports) => rules.remove_forward(server, protocol, ports),
+        RoutingCommand::MoveForwards(server, at) => rules.move_forwards(server, at),
+        RoutingCommand::ChangePorts(server, change) => rules.change_ports(server, &change),
     }
 }
 
@@ -162,11 +162,11 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
             match trusted {
                 Trusted::Import(new) => rules.import(*new),
                 Trusted::Restore(new) => rules.restore(new),
-                Trusted::Adopt(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
+                Trusted::Adopt(place, server, epoch, new) => rules.adopt_server(place, server, epoch, *new),
             }
         }
         RemoteCommand::AdoptPool(place, path) => rules.adopt_pool(place, path),
-        RemoteCommand::AdoptServer(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
+        RemoteCommand::AdoptServer(place, server, epoch, new) => rules.adopt_server(place, server, epoch, *new),
         RemoteCommand::AdoptPoints(place, found) => rules.adopt_points(&place, found),
         RemoteCommand::AddRepository(dataset, repository) => rules.add_repository(dataset, repository),
         RemoteCommand::ChangeRepository(dataset, repository) => rules.change_repository(dataset, repository),
@@ -181,9 +181,9 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
         RemoteCommand::ChangeSource(name, change) => rules.change_source(&name, change),
         RemoteCommand::RemoveSite(name, with_points) => rules.remove_site(&name, with_points),
         RemoteCommand::MapNetwork(site, theirs, own) => rules.map_network(&site, &theirs, own.as_deref()),
-        RemoteCommand::TakeOver(vps, point) => rules.take_over_from_source(vps, point),
-        RemoteCommand::FailBack(vps) => rules.fail_back_from_site(vps, None),
-        RemoteCommand::FailBackTo(vps, to) => rules.fail_back_from_site(vps, Some(to)),
+        RemoteCommand::TakeOver(server, point) => rules.take_over_from_source(server, point),
+        RemoteCommand::FailBack(server) => rules.fail_back_from_site(server, None),
+        RemoteCommand::FailBackTo(server, to) => rules.fail_back_from_site(server, Some(to)),
     }
 }
 
@@ -202,11 +202,11 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
         RemoteReport::Lists { site, file, counts, allowed } => {
             rules.record_lists(&site, (file, counts), allowed)
         }
-        RemoteReport::SnapshotWanted { site, vps, point, is_last } => {
-            rules.snapshot_for_source(&site, (vps, point), is_last)
+        RemoteReport::SnapshotWanted { site, server, point, is_last } => {
+            rules.snapshot_for_source(&site, (server, point), is_last)
         }
         RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
-        RemoteReport::BuiltOn(site, vps, base) => rules.hold_bypassed_point(&site, vps, base),
+        RemoteReport::BuiltOn(site, server, base) => rules.hold_bypassed_point(&site, server, base),
         RemoteReport::ServersReported(site, servers) => rules.record_reported_servers(&site, servers),
         RemoteReport::PowerAtSite(site, servers) => Ok(rules.record_power_at_site(&site, &servers)),
         RemoteReport::SiteAnswered { site, reported, taken_over } => {

@@ -1,12 +1,12 @@
 //! Names the volumes and snapshots that hosts must remove.
 
 use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 pub(super) fn snapshot(point: &RecoveryPoint) -> Leftover {
-    leftover_in(&point.place, point.vps, LeftoverKind::Snapshot(point.id))
+    leftover_in(&point.place, point.server, LeftoverKind::Snapshot(point.id))
 }
 
-pub(super) fn leftover_in(place: &PoolRef, vps: VpsId, remains: LeftoverKind) -> Leftover {
-    Leftover { place: place.clone(), vps, remains }
+pub(super) fn leftover_in(place: &PoolRef, server: ServerId, remains: LeftoverKind) -> Leftover {
+    Leftover { place: place.clone(), server, remains }
 }

@@ -25,9 +25,9 @@ pub use command::{
     Trusted, UsageReport,
 };
 pub use command::{
-    ComputeCommand, FoundRecoveryPoint, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
+    ComputeCommand, FoundRecoveryPoint, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewServer,
     IncomingServer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
-    SealedSetup, SourceChange, ReportedServer, VpsChange,
+    SealedSetup, SourceChange, ReportedServer, ServerChange,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;
@@ -88,5 +88,5 @@ pub use state::servers::AddedImage;
 pub use state::sites::{ServerAtSite, SiteState, SourceServer, ReportedState};
 pub use state::customer_limits::Limits;
 pub use state::usage::{CustomerUsage, Month, UsageBook};
-pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
+pub use state::{Compute, EngineHost, ScheduleState, Server, ServerPhase};
 pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};

@@ -6,11 +6,11 @@ use log_format::event::{
     Actor, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, Mac, PoolRef, Privilege,
     Subject, Topic,
 };
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
-use super::state::{Compute, Vps};
+use super::state::{Compute, Server};
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rights, SYSTEM, Times};
 
 /// The number of running jobs at which further requests for a job are refused.
@@ -40,11 +40,11 @@ impl<'a> Rules<'a> {
 
     pub(super) fn check_quotas_for(&self, event: &Event) -> Result<(), Refused> {
         let Event::Compute(event) = event else { return Ok(()) };
-        if let ComputeEvent::VpsAdded(added) = &**event {
-            self.check_quotas(added.vps, None, &added.profile)
-        } else if let ComputeEvent::VpsChanged(changed) = &**event {
+        if let ComputeEvent::ServerAdded(added) = &**event {
+            self.check_quotas(added.server, None, &added.profile)
+        } else if let ComputeEvent::ServerChanged(changed) = &**event {
             let before = Some(&changed.before).filter(|before| before.partition == changed.after.partition);
-            self.check_quotas(changed.vps, before, &changed.after)
+            self.check_quotas(changed.server, before, &changed.after)
         } else {
             Ok(())
         }
@@ -66,11 +66,11 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a virtual server, and checks that the caller has this privilege for it.
-    pub(super) fn vps(&self, id: VpsId, privilege: Privilege) -> Result<&'a Vps, Refused> {
-        let vps = self.compute.vps(id).filter(|vps| self.rights.reaches(&vps.profile.partition));
-        let vps = vps.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    pub(super) fn server(&self, id: ServerId, privilege: Privilege) -> Result<&'a Server, Refused> {
+        let server = self.compute.server(id).filter(|server| self.rights.reaches(&server.profile.partition));
+        let server = server.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         self.rights.require(privilege)?;
-        Ok(vps)
+        Ok(server)
     }
 
     pub(super) fn host_name(&self, host: HostId) -> String {

@@ -33,9 +33,9 @@ use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
     NetworkPolicy, NetworkServices, ReachRule, PartitionDescribed, PartitionTollsSet, RecoveryPoint, Pool, PoolRef,
-    PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, ServerNetwork, ServerSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, Level, RecoveryPointId, RunId, SecretId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, Level, RecoveryPointId, RunId, SecretId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -72,11 +72,12 @@ pub struct EngineHost {
 
 /// A virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Vps {
+#[serde(rename = "Vps")]
+pub struct Server {
     /// The server's id.
-    pub id: VpsId,
+    pub id: ServerId,
     /// The server's settings.
-    pub profile: VpsSpec,
+    pub profile: ServerSpec,
     /// The host and pool that hold the server. Only that host may run it.
     pub place: PoolRef,
     /// Rises when the server changes host, so that outdated requests can be refused.
@@ -131,7 +132,7 @@ pub struct Vps {
     pub lost: log_format::event::Reachability,
 }
 
-impl Vps {
+impl Server {
     /// Whether a schedule's selection includes this server.
     pub fn is_in(&self, selection: &Selection) -> bool {
         match selection {
@@ -154,7 +155,7 @@ impl Vps {
 
 /// The lifecycle state of a virtual server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum VpsState {
+pub enum ServerPhase {
     /// A job is creating the server.
     Creating,
     /// The server should run, but is not running yet.
@@ -173,7 +174,7 @@ pub enum VpsState {
     Deleting,
 }
 
-impl VpsState {
+impl ServerPhase {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
@@ -201,7 +202,7 @@ pub struct ScheduleState {
     /// The schedule's most recent runs, the oldest first.
     pub runs: VecDeque<Run>,
     /// The servers whose last copy failed.
-    pub failing: BTreeSet<VpsId>,
+    pub failing: BTreeSet<ServerId>,
     /// Whether the network link to the schedule's target is too slow.
     pub is_slow: bool,
     /// When the link was last found to be too slow.
@@ -211,9 +212,9 @@ pub struct ScheduleState {
     /// Whether it follows the cluster's defaults, and copies the servers that get those.
     pub follows_defaults: bool,
     /// The host to which the schedule last tried to copy each server since that server last moved.
-    pub(super) copied_to: BTreeMap<VpsId, HostId>,
+    pub(super) copied_to: BTreeMap<ServerId, HostId>,
     /// The servers that have got another volume since the schedule last tried to copy them.
-    pub(super) replaced: BTreeSet<VpsId>,
+    pub(super) replaced: BTreeSet<ServerId>,
 }
 
 impl ScheduleState {
@@ -242,20 +243,20 @@ impl ScheduleState {
     }
 
     /// Whether the schedule's selection includes this server.
-    pub fn selects(&self, vps: &Vps) -> bool {
+    pub fn selects(&self, server: &Server) -> bool {
         if self.follows_defaults {
-            vps.safety.has_job(&self.schedule.name)
+            server.safety.has_job(&self.schedule.name)
         } else {
-            vps.is_in(&self.schedule.selection)
+            server.is_in(&self.schedule.selection)
         }
     }
 
     /// Whether the schedule copies this server to its own destination.
-    pub(super) fn copies_to_destination(&self, vps: &Vps) -> bool {
-        self.selects(vps)
+    pub(super) fn copies_to_destination(&self, server: &Server) -> bool {
+        self.selects(server)
             && match self.schedule.destination {
-                Destination::Host(host, _) => host != vps.place.host,
-                Destination::Dataset(_) => vps.profile.exclusion == BackupExclusion::Never,
+                Destination::Host(host, _) => host != server.place.host,
+                Destination::Dataset(_) => server.profile.exclusion == BackupExclusion::Never,
                 Destination::Site(..) => true,
                 Destination::AnyHost(_) => false,
             }
@@ -264,8 +265,8 @@ impl ScheduleState {
     /// The age up to which a recovery point counts as fresh: two intervals, plus an hour for the
     /// end of daylight saving time. Intervals below an hour get that hour only just after a clock
     /// change, and otherwise five minutes for the copy itself.
-    pub fn goal(&self, vps: &Vps, now: Timestamp) -> Duration {
-        let (minutes, hour) = (self.cycle_of(vps), Duration::from_secs(3_600));
+    pub fn goal(&self, server: &Server, now: Timestamp) -> Duration {
+        let (minutes, hour) = (self.cycle_of(server), Duration::from_secs(3_600));
         let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
         let is_steady = (calendar.minute_at(now.before(2 * hour)) + 120) % 1_440 == calendar.minute_at(now);
         Duration::from_secs(u64::from(minutes) * 120)
@@ -288,7 +289,7 @@ pub struct Compute {
     pub(super) faults: BTreeMap<HostId, BTreeMap<HostFault, Timestamp>>,
     /// The hosts that are emptied, or that get their servers back.
     pub(super) drains: BTreeMap<HostId, Drain>,
-    pub(super) networks: BTreeMap<String, VpsNetwork>,
+    pub(super) networks: BTreeMap<String, ServerNetwork>,
     /// The state of each network's bridge, keyed like `networks` by the lower-case name.
     pub(super) bridges: BTreeMap<String, Bridges>,
     /// The name servers and NAT of the networks that have any, under the keys of `networks`.
@@ -311,15 +312,15 @@ pub struct Compute {
     pub(super) quotas: BTreeMap<String, BTreeMap<Resource, u64>>,
     pub(super) capacities: Capacities,
     /// The kinds of packets that each server's filter has met, and when that was last reported.
-    pub(super) filtered: BTreeMap<VpsId, (Timestamp, Vec<Filtered>)>,
-    pub(super) service_facts: BTreeMap<VpsId, ServiceFacts>,
+    pub(super) filtered: BTreeMap<ServerId, (Timestamp, Vec<Filtered>)>,
+    pub(super) service_facts: BTreeMap<ServerId, ServiceFacts>,
     pub(super) images: BTreeMap<String, AddedImage>,
-    pub(super) servers: BTreeMap<VpsId, Vps>,
+    pub(super) servers: BTreeMap<ServerId, Server>,
     /// The deleted servers that still have snapshots.
-    pub(super) deleted: BTreeMap<VpsId, Deleted>,
+    pub(super) deleted: BTreeMap<ServerId, Deleted>,
     /// The servers that were last removed here, and so are known to be off; the oldest first.
     #[serde(default)]
-    pub(super) removed_servers: VecDeque<VpsId>,
+    pub(super) removed_servers: VecDeque<ServerId>,
     pub(super) kept: kept::Kept,
     pub(super) jobs: BTreeMap<JobId, Job>,
     /// The jobs that have not ended, in the order of their start.
@@ -330,9 +331,9 @@ pub struct Compute {
     pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
     /// The settings for each volume that a host has yet to keep as data left behind, under the id
     /// that its snapshot gets. They outlast the server.
-    pub(super) abandoned: BTreeMap<RecoveryPointId, (VpsId, VpsSpec)>,
+    pub(super) abandoned: BTreeMap<RecoveryPointId, (ServerId, ServerSpec)>,
     /// The snapshots of each server, including deleted servers, the oldest first.
-    pub(super) points: BTreeMap<VpsId, Vec<RecoveryPoint>>,
+    pub(super) points: BTreeMap<ServerId, Vec<RecoveryPoint>>,
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
     pub(super) facts: BTreeMap<RecoveryPointId, RecoveryPointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
@@ -425,67 +426,67 @@ impl Compute {
     }
 
     /// Every network, in order of name.
-    pub fn networks(&self) -> impl Iterator<Item = &VpsNetwork> {
+    pub fn networks(&self) -> impl Iterator<Item = &ServerNetwork> {
         self.networks.values()
     }
 
     /// Finds a network by its name, ignoring case.
-    pub fn network(&self, name: &str) -> Option<&VpsNetwork> {
+    pub fn network(&self, name: &str) -> Option<&ServerNetwork> {
         self.networks.get(&name.to_ascii_lowercase())
     }
 
     /// Every virtual server, in order of id.
-    pub fn servers(&self) -> impl Iterator<Item = &Vps> {
+    pub fn servers(&self) -> impl Iterator<Item = &Server> {
         self.servers.values()
     }
 
     /// Each address of a server, with that server.
-    pub fn servers_with_address(&self) -> impl Iterator<Item = (IpAddr, &Vps)> {
-        self.servers().flat_map(|vps| vps.profile.addresses().map(move |own| (own.address, vps)))
+    pub fn servers_with_address(&self) -> impl Iterator<Item = (IpAddr, &Server)> {
+        self.servers().flat_map(|server| server.profile.addresses().map(move |own| (own.address, server)))
     }
 
     /// Finds a virtual server by its id.
-    pub fn vps(&self, id: VpsId) -> Option<&Vps> {
+    pub fn server(&self, id: ServerId) -> Option<&Server> {
         self.servers.get(&id)
     }
 
     /// A virtual server, by its name.
-    pub fn named(&self, name: &str) -> Option<&Vps> {
-        self.servers().find(|vps| vps.profile.name == name)
+    pub fn named(&self, name: &str) -> Option<&Server> {
+        self.servers().find(|server| server.profile.name == name)
     }
 
     /// The virtual server that has a MAC address.
-    pub fn holder_of(&self, mac: Mac) -> Option<&Vps> {
+    pub fn holder_of(&self, mac: Mac) -> Option<&Server> {
         self.other_server_with_mac(mac, None)
     }
 
     /// The server other than `own` that has this MAC address, in its settings or because it still
     /// runs with it.
-    pub(super) fn other_server_with_mac(&self, mac: Mac, own: Option<VpsId>) -> Option<&Vps> {
-        self.servers().filter(|vps| Some(vps.id) != own).find(|vps| {
-            vps.profile.nics.iter().any(|card| card.mac == mac)
-                || vps.condition.0 == Condition::Running(Some(mac))
-                || self.further_addresses(vps).any(|own| own == AllowedAddress::Mac(mac))
+    pub(super) fn other_server_with_mac(&self, mac: Mac, own: Option<ServerId>) -> Option<&Server> {
+        self.servers().filter(|server| Some(server.id) != own).find(|server| {
+            server.profile.nics.iter().any(|card| card.mac == mac)
+                || server.condition.0 == Condition::Running(Some(mac))
+                || self.further_addresses(server).any(|own| own == AllowedAddress::Mac(mac))
         })
     }
 
     /// The state of a virtual server, as its host last reported it.
-    pub fn state_of(&self, vps: &Vps) -> VpsState {
-        let mut own = self.open_jobs().filter(|job| job.vps() == Some(vps.id));
+    pub fn state_of(&self, server: &Server) -> ServerPhase {
+        let mut own = self.open_jobs().filter(|job| job.server() == Some(server.id));
         let job =
             own.rfind(|job| job.controls_start_and_stop() || (job.changes_host() && !job.awaits_idle()));
-        match (job, &vps.condition.0) {
-            (Some(job), _) if job.creates_server() => VpsState::Creating,
-            (Some(job), _) if job.changes_host() => VpsState::Moving,
-            (Some(job), _) if job.work == JobKind::Delete => VpsState::Deleting,
-            (Some(job), Condition::Running(_)) if job.step() == Some(Step::Stop) => VpsState::Stopping,
-            (Some(_), _) if vps.is_on => VpsState::Starting,
-            (Some(_), _) => VpsState::Stopped,
-            (None, Condition::Failed(_)) if vps.is_reconciled => VpsState::Failed,
-            (None, Condition::Running(_)) if vps.is_on => VpsState::Running,
-            (None, Condition::Stopped(_)) if !vps.is_on && vps.is_reconciled => VpsState::Stopped,
-            (None, _) if vps.is_on => VpsState::Starting,
-            (None, _) => VpsState::Stopping,
+        match (job, &server.condition.0) {
+            (Some(job), _) if job.creates_server() => ServerPhase::Creating,
+            (Some(job), _) if job.changes_host() => ServerPhase::Moving,
+            (Some(job), _) if job.work == JobKind::Delete => ServerPhase::Deleting,
+            (Some(job), Condition::Running(_)) if job.step() == Some(Step::Stop) => ServerPhase::Stopping,
+            (Some(_), _) if server.is_on => ServerPhase::Starting,
+            (Some(_), _) => ServerPhase::Stopped,
+            (None, Condition::Failed(_)) if server.is_reconciled => ServerPhase::Failed,
+            (None, Condition::Running(_)) if server.is_on => ServerPhase::Running,
+            (None, Condition::Stopped(_)) if !server.is_on && server.is_reconciled => ServerPhase::Stopped,
+            (None, _) if server.is_on => ServerPhase::Starting,
+            (None, _) => ServerPhase::Stopping,
         }
     }
 
@@ -505,13 +506,13 @@ impl Compute {
     }
 
     /// The newest job that was to give a server another host, however it has ended.
-    pub fn last_move_of(&self, vps: VpsId) -> Option<&Job> {
-        self.jobs().find(|job| job.vps() == Some(vps) && job.changes_host())
+    pub fn last_move_of(&self, server: ServerId) -> Option<&Job> {
+        self.jobs().find(|job| job.server() == Some(server) && job.changes_host())
     }
 
     /// The jobs that stop a server at its next moment without a call.
-    pub(super) fn waiting_stops(&self, vps: VpsId) -> impl Iterator<Item = &Job> {
-        self.open_jobs().filter(move |job| job.vps() == Some(vps) && matches!(job.work, JobKind::Stop { .. }))
+    pub(super) fn waiting_stops(&self, server: ServerId) -> impl Iterator<Item = &Job> {
+        self.open_jobs().filter(move |job| job.server() == Some(server) && matches!(job.work, JobKind::Stop { .. }))
     }
 
     /// The volumes and snapshots that hosts have to remove, each with the job that left it.
@@ -527,17 +528,17 @@ impl Compute {
             _ if job.is_failback_to_another_host() => &job.at,
             _ => job.work.target()?,
         };
-        let (vps, host) = (job.vps()?, other.host);
+        let (server, host) = (job.server()?, other.host);
         let is_in_the_way = |leftover: &Leftover| {
-            (leftover.vps, leftover.place.host) == (vps, host)
+            (leftover.server, leftover.place.host) == (server, host)
                 && !matches!(leftover.remains, LeftoverKind::Snapshot(_) | LeftoverKind::Image(..))
         };
         self.leftovers.keys().any(is_in_the_way).then_some(host)
     }
 
     /// The snapshots of a virtual server in all pools, the oldest first.
-    pub fn points_of(&self, vps: VpsId) -> &[RecoveryPoint] {
-        self.points.get(&vps).map_or(&[], Vec::as_slice)
+    pub fn points_of(&self, server: ServerId) -> &[RecoveryPoint] {
+        self.points.get(&server).map_or(&[], Vec::as_slice)
     }
 
     /// All snapshots.
@@ -546,14 +547,14 @@ impl Compute {
     }
 
     /// A snapshot in one pool.
-    pub fn point(&self, vps: VpsId, id: RecoveryPointId, place: &PoolRef) -> Option<&RecoveryPoint> {
-        self.points_of(vps).iter().find(|point| point.id == id && point.place == *place)
+    pub fn point(&self, server: ServerId, id: RecoveryPointId, place: &PoolRef) -> Option<&RecoveryPoint> {
+        self.points_of(server).iter().find(|point| point.id == id && point.place == *place)
     }
 
     /// The recovery points from which another host can take a server over, the oldest first.
-    pub fn replicas<'a>(&'a self, vps: &'a Vps) -> impl DoubleEndedIterator<Item = &'a RecoveryPoint> {
-        let is_elsewhere = |point: &&RecoveryPoint| point.place.host != vps.place.host;
-        self.points_of(vps.id)
+    pub fn replicas<'a>(&'a self, server: &'a Server) -> impl DoubleEndedIterator<Item = &'a RecoveryPoint> {
+        let is_elsewhere = |point: &&RecoveryPoint| point.place.host != server.place.host;
+        self.points_of(server.id)
             .iter()
             .filter(|point| matches!(point.purpose, SnapshotPurpose::Replica(_)))
             .filter(is_elsewhere)
@@ -576,8 +577,8 @@ impl Compute {
 
     /// The schedules that select a server, in order of name. It does not walk those of other
     /// customers.
-    pub fn plans_of<'a>(&'a self, vps: &Vps) -> impl Iterator<Item = &'a ScheduleState> {
-        vps.schedules.iter().filter_map(|name| self.plan(name))
+    pub fn plans_of<'a>(&'a self, server: &Server) -> impl Iterator<Item = &'a ScheduleState> {
+        server.schedules.iter().filter_map(|name| self.plan(name))
     }
 
     /// Finds a schedule by its name.
@@ -621,7 +622,7 @@ impl Compute {
     /// none.
     pub(in crate::decide) fn use_of(&self, partition: &str) -> Option<&'static str> {
         let uses = [
-            ("virtual servers", self.servers().any(|vps| vps.profile.partition == partition)),
+            ("virtual servers", self.servers().any(|server| server.profile.partition == partition)),
             ("networks", self.networks().any(|network| network.partition == partition)),
             (
                 "backups",

@@ -12,7 +12,7 @@ use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use super::{customers, rules};
 use crate::alert_kinds::AlertKind;
-use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Vps, customer_partitions, plain_email};
+use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Server, customer_partitions, plain_email};
 
 /// The most customers who are mailed about one change of alerts; an entry holds 1,024 events.
 const MAX_CUSTOMERS: usize = 512;
@@ -31,22 +31,22 @@ fn concerns_customer(
         let is_outage = AlertKind::of(alert).and_then(AlertKind::outage).is_some();
         return own.next().is_some() && (is_beginning || !is_outage);
     }
-    let stays_down = |vps: &Vps| {
-        vps.is_on
-            && compute.outages().open_of(vps.id).is_some()
-            && compute.takeover_of(vps).is_none()
-            && !matches!(compute.failover_of(vps, now), Some(Ok(_)))
+    let stays_down = |server: &Server| {
+        server.is_on
+            && compute.outages().open_of(server.id).is_some()
+            && compute.takeover_of(server).is_none()
+            && !matches!(compute.failover_of(server, now), Some(Ok(_)))
     };
     is_beginning
         && alert.severity == Severity::Critical
-        && own.filter_map(|server| compute.vps(server.id)).any(stays_down)
+        && own.filter_map(|server| compute.server(server.id)).any(stays_down)
 }
 
 /// Whether a user may get mails about alerts: about all of them, or about those of own servers.
 pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
     let rights = accounts.rights_of(user, None);
     let is_customer = !customer_partitions(&user.profile.partitions).is_empty();
-    rights.require_in_own(Privilege::VpsRead).is_ok()
+    rights.require_in_own(Privilege::ServerRead).is_ok()
         && (is_customer || (rights.reaches_all() && rights.has(Privilege::HostRead)))
 }
 
@@ -139,7 +139,7 @@ impl Mail {
         for user in users {
             let may_know = |partition: &&String| {
                 concerns(partition)
-                    && accounts.rights_of(user, None).require_in(partition, Privilege::VpsRead).is_ok()
+                    && accounts.rights_of(user, None).require_in(partition, Privilege::ServerRead).is_ok()
             };
             for partition in customer_partitions(&user.profile.partitions).iter().filter(may_know) {
                 by_partition.entry(partition).or_default().insert(&user.profile.email);

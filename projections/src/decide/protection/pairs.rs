@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use log_format::event::{AllowedAddress, AttackObserved, Evidence, Sanction, Scope, VpsOption};
+use log_format::event::{AllowedAddress, AttackObserved, Evidence, Sanction, Scope, ServerOption};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{Compute, Vps};
+use crate::decide::{Compute, Server};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The most pairs that are remembered for one attacking address. The one that ends first makes
@@ -109,20 +109,20 @@ impl Canonical for AttackedPairs {
 
 impl Compute {
     /// The server that sends with this address: as its own, or else as a floating one.
-    pub fn sender_of(&self, address: IpAddr) -> Option<&Vps> {
+    pub fn sender_of(&self, address: IpAddr) -> Option<&Server> {
         // Nearly all addresses that are asked for are those of strangers.
         if !self.networks().any(|network| network.range.contains(&address)) {
             return None;
         }
-        let owner = self.servers().find(|vps| vps.profile.has_address(address));
-        owner.or_else(|| self.servers().find(|vps| floating_addresses(vps).any(|own| own == address)))
+        let owner = self.servers().find(|server| server.profile.has_address(address));
+        owner.or_else(|| self.servers().find(|server| floating_addresses(server).any(|own| own == address)))
     }
 
     /// The addresses for which [`Self::sender_of`] returns this server, the primary one first.
-    pub fn sending_addresses<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = IpAddr> {
+    pub fn sending_addresses<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = IpAddr> {
         let is_its =
-            move |address: &IpAddr| self.sender_of(*address).is_some_and(|sender| sender.id == vps.id);
-        vps.profile.addresses().map(|own| own.address).chain(floating_addresses(vps).filter(is_its))
+            move |address: &IpAddr| self.sender_of(*address).is_some_and(|sender| sender.id == server.id);
+        server.profile.addresses().map(|own| own.address).chain(floating_addresses(server).filter(is_its))
     }
 
     /// Whether a server has attacked an address that is no server's.
@@ -137,8 +137,8 @@ impl Compute {
 }
 
 /// The single addresses among those that a server is allowed to use.
-fn floating_addresses(vps: &Vps) -> impl Iterator<Item = IpAddr> {
-    let allowed = VpsOption::allowed_addresses(&vps.profile.options).into_iter().flat_map(|all| &all.0);
+fn floating_addresses(server: &Server) -> impl Iterator<Item = IpAddr> {
+    let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
     allowed.filter_map(|allowed| match allowed {
         AllowedAddress::Range(range) => (range.prefix_len() == range.max_prefix_len()).then(|| range.addr()),
         AllowedAddress::Mac(_) => None,

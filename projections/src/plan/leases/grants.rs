@@ -6,28 +6,28 @@ use std::time::Duration;
 use engine_protocol::LeaseGrant;
 use engine_protocol::fencing::FencedServer;
 use log_format::event::{FenceStage, Leftover, LeftoverKind, Step};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Job, Vps};
+use crate::decide::{Compute, Job, Server};
 
 /// What happens to the lease of each server of a host.
 #[derive(Debug, Default)]
 pub(super) struct Lists {
-    pub(super) renewed: Vec<(VpsId, u32)>,
+    pub(super) renewed: Vec<(ServerId, u32)>,
     /// The servers that need no lease, and those that have left the host.
-    free: Vec<VpsId>,
+    free: Vec<ServerId>,
     /// The servers whose leases are released under a waiver.
-    pub(super) waived: Vec<VpsId>,
-    pub(super) revoked: Vec<VpsId>,
+    pub(super) waived: Vec<ServerId>,
+    pub(super) revoked: Vec<ServerId>,
     /// The renewed servers that need a new waiver.
-    pub(super) to_waive: Vec<VpsId>,
+    pub(super) to_waive: Vec<ServerId>,
     /// The renewed servers whose waivers can end, each with the time of its waiver.
-    pub(super) resumed: Vec<(VpsId, Timestamp)>,
+    pub(super) resumed: Vec<(ServerId, Timestamp)>,
     /// The renewed servers whose gateways renew their leases, too.
     fenced: Vec<FencedServer>,
     /// The servers whose stage of fencing this grant completes, each with the time of that stage.
-    pub(super) staged: Vec<(VpsId, Timestamp)>,
+    pub(super) staged: Vec<(ServerId, Timestamp)>,
 }
 
 impl Lists {
@@ -36,7 +36,7 @@ impl Lists {
         compute: &Compute,
         host: HostId,
         seconds: u32,
-        spent: &BTreeMap<VpsId, Timestamp>,
+        spent: &BTreeMap<ServerId, Timestamp>,
     ) -> Self {
         let (mut lists, policy) = (Self::default(), compute.leases_of(host).policy);
         // A takeover ends the renewals. A longer lease from before has to end with them, or the
@@ -44,69 +44,69 @@ impl Lists {
         let may_have_longer = policy.absence.is_some() || seconds < policy.seconds;
         #[cfg(bug = "long_lease_outlives_terms")]
         let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
-        for vps in compute.servers().filter(|vps| vps.place.host == host) {
-            if compute.takeover_of(vps).is_some_and(Job::ends_lease) {
-                lists.revoked.extend((may_have_longer && !compute.is_armed(vps.id)).then_some(vps.id));
+        for server in compute.servers().filter(|server| server.place.host == host) {
+            if compute.takeover_of(server).is_some_and(Job::ends_lease) {
+                lists.revoked.extend((may_have_longer && !compute.is_armed(server.id)).then_some(server.id));
                 continue;
-            } else if seconds == 0 || !compute.is_leased(vps) {
-                lists.free.push(vps.id);
+            } else if seconds == 0 || !compute.is_leased(server) {
+                lists.free.push(server.id);
             } else {
-                lists.add_replicated(compute, vps, spent.get(&vps.id));
+                lists.add_replicated(compute, server, spent.get(&server.id));
             }
-            let changing = compute.fence_of(vps.id).filter(|fence| fence.stage != FenceStage::Armed);
-            lists.staged.extend(changing.map(|fence| (vps.id, fence.since)));
+            let changing = compute.fence_of(server.id).filter(|fence| fence.stage != FenceStage::Armed);
+            lists.staged.extend(changing.map(|fence| (server.id, fence.since)));
         }
         // A machine that arrives live has a lease here before this host owns it.
         let arriving = || compute.open_jobs().filter(|job| job.may_have_arrived() && job.host() == host);
-        for (job, vps) in arriving().filter_map(|job| Some((job, compute.vps(job.vps()?)?))) {
+        for (job, server) in arriving().filter_map(|job| Some((job, compute.server(job.server()?)?))) {
             match job.step() {
-                _ if seconds == 0 => lists.free.push(vps.id),
-                Some(Step::Migrate) => lists.renewed.push((vps.id, vps.profile.grace_seconds)),
-                _ => lists.revoked.push(vps.id),
+                _ if seconds == 0 => lists.free.push(server.id),
+                Some(Step::Migrate) => lists.renewed.push((server.id, server.profile.grace_seconds)),
+                _ => lists.revoked.push(server.id),
             }
         }
         let left = || compute.leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
         let is_taken = |left: &&Leftover| {
             matches!(left.remains, LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_))
         };
-        lists.revoked.extend(left().filter(is_taken).map(|left| left.vps));
+        lists.revoked.extend(left().filter(is_taken).map(|left| left.server));
         // An ended lease would stay for ever, and block the first start if the server came back.
-        let has_left = |vps: &&Vps| {
-            vps.former_place.as_ref().is_some_and(|place| place.host == host)
-                && left().all(|left| left.vps != vps.id)
-                && arriving().all(|job| job.vps() != Some(vps.id))
+        let has_left = |server: &&Server| {
+            server.former_place.as_ref().is_some_and(|place| place.host == host)
+                && left().all(|left| left.server != server.id)
+                && arriving().all(|job| job.server() != Some(server.id))
         };
-        lists.free.extend(compute.servers().filter(has_left).map(|vps| vps.id));
+        lists.free.extend(compute.servers().filter(has_left).map(|server| server.id));
         lists
     }
 
-    fn add_replicated(&mut self, compute: &Compute, vps: &Vps, spent: Option<&Timestamp>) {
+    fn add_replicated(&mut self, compute: &Compute, server: &Server, spent: Option<&Timestamp>) {
         let (may_waive, is_waived) =
-            (compute.may_waive(vps), vps.waived_at.is_some_and(|at| Some(&at) != spent));
+            (compute.may_waive(server), server.waived_at.is_some_and(|at| Some(&at) != spent));
         #[cfg(bug = "released_before_waiver")]
         let is_waived = is_waived || log_format::planted::is_on("released_before_waiver");
         if may_waive && is_waived {
-            return self.waived.push(vps.id);
+            return self.waived.push(server.id);
         }
-        self.renewed.push((vps.id, vps.profile.grace_seconds));
-        let fence = compute.fence_of(vps.id).filter(|fence| fence.stage != FenceStage::Disarming);
+        self.renewed.push((server.id, server.profile.grace_seconds));
+        let fence = compute.fence_of(server.id).filter(|fence| fence.stage != FenceStage::Disarming);
         #[cfg(bug = "gateway_renews_nothing")]
         let fence = fence.filter(|_| !log_format::planted::is_on("gateway_renews_nothing"));
         self.fenced.extend(fence.map(|fence| FencedServer {
-            vps: vps.id,
-            epoch: compute.settled_epoch(vps),
+            server: server.id,
+            epoch: compute.settled_epoch(server),
             network: fence.network.clone(),
             address: fence.address,
             confirmed_at: Duration::ZERO,
         }));
         if may_waive {
-            self.to_waive.push(vps.id);
+            self.to_waive.push(server.id);
         } else {
-            self.resumed.extend(vps.waived_at.map(|at| (vps.id, at)));
+            self.resumed.extend(server.waived_at.map(|at| (server.id, at)));
         }
     }
 
-    fn released(&self) -> Vec<VpsId> {
+    fn released(&self) -> Vec<ServerId> {
         [self.free.as_slice(), &self.waived].concat()
     }
 
@@ -123,7 +123,7 @@ impl Lists {
 
 /// The servers whose leases the last confirmed grant released; `None` if it renewed any.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ConfirmedReleases(Option<Vec<VpsId>>);
+pub(super) struct ConfirmedReleases(Option<Vec<ServerId>>);
 
 impl ConfirmedReleases {
     /// The state once the engine service has confirmed this grant. From then on it refuses the
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn only_a_confirmed_release_of_the_same_servers_ends_the_grants() {
-        let [one, two] = [1, 2].map(|byte| VpsId::new([byte; 16]));
+        let [one, two] = [1, 2].map(|byte| ServerId::new([byte; 16]));
         let lists = |renewed, free| Lists { renewed, free, ..Lists::default() };
         let release = || lists(vec![], vec![one]);
         let renewal = || lists(vec![(two, 60)], vec![one]);

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{JobKind, Output, Step};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use super::HostContext;
-use crate::decide::{Compute, Job, Vps};
+use crate::decide::{Compute, Job, Server};
 
 /// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
 const MAX_SECONDS: u32 = 600;
@@ -16,32 +16,32 @@ const MAX_SECONDS: u32 = 600;
 const MARGIN: Duration = Duration::from_secs(2);
 
 /// The servers for which each standby is asked, or has promised.
-pub type Promised = BTreeMap<HostId, Vec<VpsId>>;
+pub type Promised = BTreeMap<HostId, Vec<ServerId>>;
 
 /// Whether promises can renew a server's lease. Any host of a shared pool could take it over, and
 /// a gateway needs no help.
-fn takes_promises(compute: &Compute, vps: &Vps) -> bool {
-    !compute.is_shared(&vps.place) && compute.fence_of(vps.id).is_none()
+fn takes_promises(compute: &Compute, server: &Server) -> bool {
+    !compute.is_shared(&server.place) && compute.fence_of(server.id).is_none()
 }
 
 /// The hosts to ask for these servers.
-pub(super) fn questions(compute: &Compute, renewed: &[(VpsId, u32)]) -> Promised {
+pub(super) fn questions(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promised {
     let mut asked = Promised::new();
-    let servers = renewed.iter().filter_map(|(id, _)| compute.vps(*id));
-    for vps in servers.filter(|vps| takes_promises(compute, vps) && compute.takeover_of(vps).is_none()) {
-        compute.standbys(vps).for_each(|host| asked.entry(host).or_default().push(vps.id));
+    let servers = renewed.iter().filter_map(|(id, _)| compute.server(*id));
+    for server in servers.filter(|server| takes_promises(compute, server) && compute.takeover_of(server).is_none()) {
+        compute.standbys(server).for_each(|host| asked.entry(host).or_default().push(server.id));
     }
     asked.values_mut().for_each(Vec::dedup);
     asked
 }
 
 /// Whether every standby of a server of this host has promised.
-pub(super) fn is_promised(compute: &Compute, (host, id): (HostId, VpsId), promised: &Promised) -> bool {
+pub(super) fn is_promised(compute: &Compute, (host, id): (HostId, ServerId), promised: &Promised) -> bool {
     let has_promised = |standby| promised.get(&standby).is_some_and(|servers| servers.contains(&id));
-    compute.vps(id).is_some_and(|vps| {
-        vps.place.host == host
-            && takes_promises(compute, vps)
-            && compute.standbys(vps).map(has_promised).min() == Some(true)
+    compute.server(id).is_some_and(|server| {
+        server.place.host == host
+            && takes_promises(compute, server)
+            && compute.standbys(server).map(has_promised).min() == Some(true)
     })
 }
 
@@ -51,7 +51,7 @@ pub(in crate::plan) struct Promises {
     /// The process before it may have promised until then.
     started: Duration,
     /// It has at most one entry for each server of the cluster.
-    until: BTreeMap<VpsId, Duration>,
+    until: BTreeMap<ServerId, Duration>,
 }
 
 impl Promises {
@@ -64,13 +64,13 @@ impl Promises {
         &mut self,
         at: HostContext<'_>,
         (holder, seconds): (HostId, u32),
-        mut servers: Vec<VpsId>,
-    ) -> Vec<VpsId> {
+        mut servers: Vec<ServerId>,
+    ) -> Vec<ServerId> {
         // The next process knows only the log's terms, so no promise may be longer.
         let length = Duration::from_secs(seconds.into());
         let is_fair = seconds <= MAX_SECONDS && length <= at.compute.lease_length(holder);
-        let is_its = |vps: &Vps| vps.place.host == holder && at.compute.takeover_of(vps).is_none();
-        servers.retain(|id| is_fair && at.compute.vps(*id).is_some_and(is_its));
+        let is_its = |server: &Server| server.place.host == holder && at.compute.takeover_of(server).is_none();
+        servers.retain(|id| is_fair && at.compute.server(*id).is_some_and(is_its));
         self.until.retain(|_, until| at.now < *until);
         for id in &servers {
             let until = self.until.entry(*id).or_default();
@@ -87,9 +87,9 @@ impl Promises {
         }
         let has_outwaited = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
             && job.output_of(Step::Stop) == Some(&Output::Lapsed);
-        let vps = compute.vps(job.vps()?).filter(|_| has_outwaited)?;
-        let wait = compute.wait_after_renewal(vps);
+        let server = compute.server(job.server()?).filter(|_| has_outwaited)?;
+        let wait = compute.wait_after_renewal(server);
         let inherited = self.started + wait;
-        (!wait.is_zero()).then(|| self.until.get(&vps.id).map_or(inherited, |own| inherited.max(*own)))
+        (!wait.is_zero()).then(|| self.until.get(&server.id).map_or(inherited, |own| inherited.max(*own)))
     }
 }

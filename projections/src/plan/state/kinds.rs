@@ -106,7 +106,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::DatasetRemoved | Kind::ScheduleRemoved => {
             BackupRule::Not("the present values lack what was removed")
         }
-        Kind::VpsAdded | Kind::VpsChanged | Kind::VpsRemoved | Kind::ForwardSet | Kind::ReachabilityLost => {
+        Kind::ServerAdded | Kind::ServerChanged | Kind::ServerRemoved | Kind::ForwardSet | Kind::ReachabilityLost => {
             BackupRule::Not("ServerRemembered has the settings, and a backup the data")
         }
         Kind::ChoicesFound => BackupRule::Not("a recovered cluster gets the settings themselves"),
@@ -172,7 +172,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::ChangeRequested
         | Kind::CallerIdentified
         | Kind::RequestNoted
-        | Kind::VpsEntered
+        | Kind::ServerEntered
         | Kind::CallsRead
         | Kind::SnapshotRemoved => BackupRule::Not("only the audit log needs it"),
         Kind::LoginMailOrdered
@@ -207,12 +207,12 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::CertificateFailed
         | Kind::CertificateInstalled
         | Kind::RenewalRescheduled => BackupRule::Not("the new cluster finds it out again"),
-        Kind::VpsPowerSet
-        | Kind::VpsObserved
-        | Kind::VpsMoved
-        | Kind::VpsAdopted
-        | Kind::VpsImported
-        | Kind::VpsRanAlone
+        Kind::ServerPowerSet
+        | Kind::ServerObserved
+        | Kind::ServerMoved
+        | Kind::ServerAdopted
+        | Kind::ServerImported
+        | Kind::ServerRanAlone
         | Kind::PacketsFiltered
         | Kind::SipAnswered
         | Kind::VolumeMeasured
@@ -252,9 +252,9 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::ImageDefined
         | Kind::ImageUnpacked
         | Kind::ImageRemoved
-        | Kind::VpsKept
-        | Kind::VpsUndeleted
-        | Kind::VpsPurged => BackupRule::Not("the pools are lost, and a repository lists its own backups"),
+        | Kind::ServerKept
+        | Kind::ServerUndeleted
+        | Kind::ServerPurged => BackupRule::Not("the pools are lost, and a repository lists its own backups"),
         Kind::SiteDefined
         | Kind::SiteRemoved
         | Kind::SiteJudged

@@ -1,7 +1,7 @@
 //! What people are told about the fence of a server.
 
 use super::Hosting;
-use crate::decide::{FenceGap, Vps};
+use crate::decide::{FenceGap, Server};
 
 /// Why a server with a lease is not fenced by its gateway.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,28 +16,28 @@ pub struct MajorityReason {
 
 impl Hosting<'_> {
     /// Whether its gateway may keep a server on the network, and no standby has said if it answers.
-    pub fn may_run_on(self, vps: &Vps) -> bool {
-        self.compute.is_kept_by_gateway(vps) && self.compute.answer_of(vps.id).is_none()
+    pub fn may_run_on(self, server: &Server) -> bool {
+        self.compute.is_kept_by_gateway(server) && self.compute.answer_of(server.id).is_none()
     }
 
     /// Whether a server is silent although its gateway would keep it on the network.
-    pub fn has_fallen_silent(self, vps: &Vps) -> bool {
-        self.compute.is_kept_by_gateway(vps) && self.compute.unanswered_since(vps.id).is_some()
+    pub fn has_fallen_silent(self, server: &Server) -> bool {
+        self.compute.is_kept_by_gateway(server) && self.compute.unanswered_since(server.id).is_some()
     }
 
     /// Why a server leaves the network when its host loses the majority and its standbys. `None`:
     /// it does not, since its gateway fences it or it has no lease.
-    pub fn majority_reason(self, vps: &Vps) -> Option<MajorityReason> {
+    pub fn majority_reason(self, server: &Server) -> Option<MajorityReason> {
         let compute = self.compute;
-        if compute.is_armed(vps.id) || !compute.is_leased(vps) || !compute.has_lease(vps) {
+        if compute.is_armed(server.id) || !compute.is_leased(server) || !compute.has_lease(server) {
             return None;
         }
         let reason = |name, detail, command| Some(MajorityReason { name, detail, command });
-        let Some(gap) = compute.fence_gap(vps) else {
+        let Some(gap) = compute.fence_gap(server) else {
             return reason("changing", "the change to the gateway is not complete yet".to_owned(), None);
         };
-        let network = vps.profile.addresses().next().map_or("", |own| &own.network);
-        let (host, show) = (self.host_name(vps.place.host), Some(format!("palisade network show {network}")));
+        let network = server.profile.addresses().next().map_or("", |own| &own.network);
+        let (host, show) = (self.host_name(server.place.host), Some(format!("palisade network show {network}")));
         let (detail, command) = match gap {
             FenceGap::Chosen => (
                 format!("the network {network} is set to the majority"),

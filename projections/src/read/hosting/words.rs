@@ -7,11 +7,11 @@ use log_format::ids::HostId;
 use log_format::time::format_seconds;
 
 use super::Hosting;
-use crate::decide::{Dependence, DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Vps};
+use crate::decide::{Dependence, DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Server};
 
 impl<'a> Hosting<'a> {
     /// Why a server does not fail over by itself.
-    pub fn hold_text(self, vps: &Vps, hold: FailoverHold) -> String {
+    pub fn hold_text(self, server: &Server, hold: FailoverHold) -> String {
         let words = |time: Duration| format_seconds(time.as_secs());
         let reason = match hold {
             FailoverHold::NoLease => "it has no lease, so it may still be on the network".to_owned(),
@@ -35,16 +35,16 @@ impl<'a> Hosting<'a> {
                 "its address, or the other servers of its network, would not follow it".to_owned()
             }
         };
-        match self.failed_failover(vps) {
+        match self.failed_failover(server) {
             Some(problem) => format!("{reason}; the last failover failed: {}", problem.detail),
             None => reason,
         }
     }
 
     /// The problem of a server's newest failed failover since its host went down.
-    fn failed_failover(self, vps: &Vps) -> Option<&'a Problem> {
-        let (_, since) = self.compute.outage_of(vps)?;
-        let job = self.compute.failed_failover(vps.id).filter(|job| since <= job.started_at)?;
+    fn failed_failover(self, server: &Server) -> Option<&'a Problem> {
+        let (_, since) = self.compute.outage_of(server)?;
+        let job = self.compute.failed_failover(server.id).filter(|job| since <= job.started_at)?;
         if let Some((_, JobOutcome::Failed(problem))) = &job.end { Some(problem) } else { None }
     }
 
@@ -91,11 +91,11 @@ impl<'a> Hosting<'a> {
     pub fn dependence_text(
         self,
         host: HostId,
-        vps: &Vps,
+        server: &Server,
         address: std::net::IpAddr,
         why: Dependence,
     ) -> (String, String) {
-        let (host, name) = (self.host_name(host), &vps.profile.name);
+        let (host, name) = (self.host_name(host), &server.profile.name);
         let network = self.compute.network_with(address).map_or("NAME", |network| &network.name);
         let (what, remedy) = match why {
             Dependence::ForwardAtHost => (

@@ -14,7 +14,7 @@ use super::notes::NoteRow;
 use super::known_sources::KnownSourceRow;
 use crate::address::canonical;
 use crate::decide::precedence::{self, CountryAccess, AddressRules, LiveBlock, Passed, Ruling};
-use crate::decide::{Endpoint, Exclusion, Verdict, Vps};
+use crate::decide::{Endpoint, Exclusion, Verdict, Server};
 use crate::read::{Page, ReadModels};
 
 /// Maximum attacks and notes of an explanation: the newest, enough to see what an address does.
@@ -80,7 +80,7 @@ pub struct Explanation<'a> {
     /// The number of all its notes.
     pub notes_total: usize,
     /// The cluster's virtual server that has the address.
-    pub server: Option<&'a Vps>,
+    pub server: Option<&'a Server>,
     /// The named telephone system that has the address.
     pub system: Option<&'a Endpoint>,
     /// The removal of its standing, then its standing at each telephone system.

@@ -54,10 +54,10 @@ impl Explanation<'_> {
 
     /// The virtual server or the named telephone system that has the address.
     fn owner(&self) -> Option<String> {
-        let server = self.server.map(|vps| {
+        let server = self.server.map(|server| {
             let [name, partition] =
-                [&vps.profile.name, &vps.profile.partition].map(|text| quoted(&Text::new(text.as_bytes())));
-            let customer = if vps.profile.partition == SYSTEM {
+                [&server.profile.name, &server.profile.partition].map(|text| quoted(&Text::new(text.as_bytes())));
+            let customer = if server.profile.partition == SYSTEM {
                 String::new()
             } else {
                 format!(" of the customer {partition}")

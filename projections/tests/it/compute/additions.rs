@@ -26,8 +26,8 @@ impl Cluster {
     /// Three servers that are copied and backed up by the defaults.
     fn safe_and_backed_up() -> Self {
         let mut cluster = Self::safe();
-        cluster.create(NewVps { host: Some(TWO), ..new("second") });
-        cluster.create(NewVps { host: Some(THREE), ..new("third") });
+        cluster.create(NewServer { host: Some(TWO), ..new("second") });
+        cluster.create(NewServer { host: Some(THREE), ..new("third") });
         cluster.grant(backups(last(2), false)[0].clone());
         let backup = Some(BackupTarget::Dataset("vault".to_owned()));
         cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }));
@@ -40,14 +40,14 @@ impl Cluster {
         let now = self.world.now;
         let answer = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true);
         let mut lines = BTreeMap::new();
-        for (vps, outcome) in answer.hosts.iter().flat_map(|host| &host.outcomes) {
+        for (server, outcome) in answer.hosts.iter().flat_map(|host| &host.outcomes) {
             let point = if let Survival::FailsOver(at) = outcome { at.point } else { None };
-            let gaps = answer.gaps.iter().filter(|gap| gap.servers.iter().any(|other| other.id == vps.id));
+            let gaps = answer.gaps.iter().filter(|gap| gap.servers.iter().any(|other| other.id == server.id));
             let line = Line {
                 loss: point.map(|point| now.since(point.taken_at).as_secs()),
                 gaps: gaps.map(|gap| gap.kind).collect(),
             };
-            lines.insert(vps.profile.name.clone(), line);
+            lines.insert(server.profile.name.clone(), line);
         }
         lines
     }
@@ -110,7 +110,7 @@ impl Cluster {
             let new = &after[name];
             let is_fresh = new.loss.is_some_and(|seconds| seconds <= 2 * ROUND_SECONDS);
             assert!(is_fresh && new.gaps.is_subset(&old.gaps), "seed {seed}, {name}: {old:?}, then {new:?}");
-            assert_eq!(self.vps(name).safety.backups.as_deref(), Some(DEFAULT_BACKUPS), "seed {seed}");
+            assert_eq!(self.server(name).safety.backups.as_deref(), Some(DEFAULT_BACKUPS), "seed {seed}");
         }
     }
 }

@@ -14,15 +14,15 @@ fn within(network: &str) -> NicRequest {
     NicRequest { network: Some(network.to_owned()), ..NicRequest::default() }
 }
 
-fn limit(vps: VpsId, hundredths: u32) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange::default(), vec![VpsOption::Cpus(Cpus(hundredths))])
+fn limit(server: ServerId, hundredths: u32) -> ComputeCommand {
+    ComputeCommand::Change(server, ServerChange::default(), vec![ServerOption::Cpus(Cpus(hundredths))])
 }
 
 impl Cluster {
     /// `pbx` with an IPv6 address on its first card, and a second card in the network `wan`.
     fn with_two_cards() -> Self {
         let mut cluster = Self::new();
-        let wan = VpsNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
+        let wan = ServerNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
         for network in [wan, network("lan6", "2001:db8::/64", SYSTEM)] {
             cluster.grant(ComputeCommand::add_plain_network(network.clone()));
             cluster.grant(ComputeCommand::AddAddress(cluster.pbx, within(&network.name)));
@@ -35,7 +35,7 @@ impl Cluster {
             let addresses = card.addresses.iter().map(|own| format!(" {}", own.address));
             card.name() + &addresses.collect::<String>()
         };
-        self.vps(name).profile.nics.iter().map(card).collect::<Vec<_>>().join(", ")
+        self.server(name).profile.nics.iter().map(card).collect::<Vec<_>>().join(", ")
     }
 
     fn is_named(&self, address: &str) -> bool {
@@ -44,7 +44,7 @@ impl Cluster {
 
     /// The request that the first host makes for the running `pbx`.
     fn request(&self) -> Option<EngineRequest> {
-        let running = Running { vps: self.pbx, mac: Some(self.nic("pbx").mac), is_impaired: false };
+        let running = Running { server: self.pbx, mac: Some(self.nic("pbx").mac), is_impaired: false };
         let Action::Request(request, _) = self.planned(ONE, &[running]).pop()?.action else { return None };
         Some(request)
     }
@@ -56,13 +56,13 @@ const BOTH: &str = "eth0 10.1.0.2 2001:db8::2, eth1 10.2.0.2";
 fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
     let mut cluster = Cluster::with_two_cards();
     cluster.grant(limit(cluster.pbx, 150));
-    let before = cluster.vps("pbx").profile.clone();
+    let before = cluster.server("pbx").profile.clone();
     assert_eq!(cluster.cards("pbx"), BOTH);
     cluster.replicate();
     cluster.complete(cluster.takeover(false));
-    assert_eq!((&cluster.vps("pbx").profile, cluster.vps("pbx").place.host), (&before, TWO));
+    assert_eq!((&cluster.server("pbx").profile, cluster.server("pbx").place.host), (&before, TWO));
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
-    assert_eq!((&cluster.vps("pbx").profile, cluster.vps("pbx").place.host), (&before, THREE));
+    assert_eq!((&cluster.server("pbx").profile, cluster.server("pbx").place.host), (&before, THREE));
 
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
@@ -78,23 +78,23 @@ fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
     assert_eq!(cluster.cards("clone"), "eth0 10.1.0.3 2001:db8::3, eth1 10.2.0.3");
     assert_eq!(cluster.cards("beside"), "eth0 10.1.0.4 2001:db8::4, eth1 10.2.0.4");
     assert_eq!(
-        cluster.vps("clone").profile.options,
-        [before.options.clone(), vec![VpsOption::Trunks(Trunks::Off)]].concat()
+        cluster.server("clone").profile.options,
+        [before.options.clone(), vec![ServerOption::Trunks(Trunks::Off)]].concat()
     );
-    let cards = cluster.state().servers().flat_map(|vps| &vps.profile.nics);
+    let cards = cluster.state().servers().flat_map(|server| &server.profile.nics);
     assert_eq!(cards.map(|card| card.mac.0).collect::<std::collections::BTreeSet<_>>().len(), 6);
 
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     assert!(!cluster.is_named("10.2.0.2"));
     cluster.complete(restore("pbx"));
-    assert_eq!(cluster.vps("pbx").profile, before);
+    assert_eq!(cluster.server("pbx").profile, before);
     assert!(["10.1.0.2", "2001:db8::2", "10.2.0.2"].iter().all(|address| cluster.is_named(address)));
 }
 
 #[test]
 fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
     let mut cluster = Cluster::with_two_cards();
-    let lab = VpsNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
+    let lab = ServerNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
     cluster.grant(ComputeCommand::add_plain_network(lab));
     let (original, name, exclusion) = (cluster.pbx, "trial".to_owned(), BackupExclusion::Never);
     cluster.complete(ComputeCommand::Clone(NewClone {
@@ -113,7 +113,7 @@ fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
 fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
     let mut cluster = Cluster::with_two_cards();
     let (pbx, macs) = (cluster.pbx, |cluster: &Cluster| {
-        cluster.vps("pbx").profile.nics.iter().map(|card| card.mac).collect::<Vec<_>>()
+        cluster.server("pbx").profile.nics.iter().map(|card| card.mac).collect::<Vec<_>>()
     });
     let before = macs(&cluster);
     let to = |address| NicRequest { address: Some(ip(address)), ..NicRequest::default() };
@@ -125,7 +125,7 @@ fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
     assert_eq!(["10.1.0.2", "10.1.0.9", "10.1.0.3"].map(is_decoy), [false, false, true]);
     assert_eq!(cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), to("10.1.0.9"))), []);
 
-    let lab = VpsNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
+    let lab = ServerNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
     cluster.grant(ComputeCommand::add_plain_network(lab));
     cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.2.0.2"), within("lab")));
     assert_eq!(
@@ -142,7 +142,7 @@ fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
 #[test]
 fn an_address_that_a_server_cannot_have_is_refused() {
     let mut cluster = Cluster::with_two_cards();
-    let (pbx, second) = (cluster.pbx, cluster.vps("pbx").profile.nics[1].mac);
+    let (pbx, second) = (cluster.pbx, cluster.server("pbx").profile.nics[1].mac);
     let add = |address| {
         ComputeCommand::AddAddress(pbx, NicRequest { address: Some(ip(address)), ..NicRequest::default() })
     };
@@ -159,17 +159,17 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     cluster.grant(ComputeCommand::Move(pbx, Some(TWO)));
     cluster.refuse(add("10.2.0.9"), "vps_busy", "move");
     cluster.work_until(None);
-    for number in 2..VpsSpec::MAX_NICS + 1 {
+    for number in 2..ServerSpec::MAX_NICS + 1 {
         let name = format!("n{number}");
-        cluster.grant(ComputeCommand::add_plain_network(VpsNetwork {
+        cluster.grant(ComputeCommand::add_plain_network(ServerNetwork {
             bridge: name.clone(),
             ..network(&name, &format!("10.{number}0.0.0/24"), SYSTEM)
         }));
         let added = cluster.ask(ComputeCommand::AddAddress(pbx, within(&name)));
-        assert_eq!(added.is_ok(), number < VpsSpec::MAX_NICS, "{added:?}");
+        assert_eq!(added.is_ok(), number < ServerSpec::MAX_NICS, "{added:?}");
     }
     while cluster.ask(ComputeCommand::AddAddress(pbx, within("lan"))).is_ok() {}
-    assert_eq!(cluster.vps("pbx").profile.addresses().count(), VpsSpec::MAX_ADDRESSES);
+    assert_eq!(cluster.server("pbx").profile.addresses().count(), ServerSpec::MAX_ADDRESSES);
 }
 
 #[test]
@@ -180,27 +180,27 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     assert_eq!(cluster.request(), None);
     cluster.grant(ComputeCommand::Change(
         cluster.pbx,
-        VpsChange { mac: Some(mac(1)), is_live: true, ..VpsChange::default() },
+        ServerChange { mac: Some(mac(1)), is_live: true, ..ServerChange::default() },
         Vec::new(),
     ));
     cluster.grant(limit(cluster.pbx, 50));
     cluster.observe("pbx", Condition::Failed(Problem::new(ProblemCode::Missing, "an older service")));
     let Some(EngineRequest::Reconfigure(_, config)) = cluster.request() else { panic!() };
-    assert_eq!(VpsOption::cpus(&config.options), Some(&Cpus(50)));
+    assert_eq!(ServerOption::cpus(&config.options), Some(&Cpus(50)));
     cluster.observe("pbx", running(&cluster));
     assert!(matches!(cluster.request(), Some(EngineRequest::SetMac(..))));
     cluster.observe("pbx", running(&cluster));
     assert_eq!(cluster.request(), None);
     let lifted = cluster.grant(limit(cluster.pbx, 0));
-    assert_eq!((lifted.len(), VpsOption::cpus(&cluster.vps("pbx").profile.options)), (1, None));
+    assert_eq!((lifted.len(), ServerOption::cpus(&cluster.server("pbx").profile.options)), (1, None));
 }
 
 #[test]
 fn a_machine_gets_whole_processors_only() {
     let mut cluster = Cluster::new();
-    let machine = NewVps { engine: Some(EngineKind::Qemu), ..new("machine") };
+    let machine = NewServer { engine: Some(EngineKind::Qemu), ..new("machine") };
     cluster.refuse(
-        ComputeCommand::create(machine, vec![VpsOption::Cpus(Cpus(150))], None),
+        ComputeCommand::create(machine, vec![ServerOption::Cpus(Cpus(150))], None),
         "invalid_value",
         "whole number",
     );
@@ -218,16 +218,16 @@ fn the_disk_of_a_machine_only_grows_and_a_container_has_no_firmware() {
     });
     cluster.report(ONE, Report::Capabilities(Some(machines), 20));
     let source = Source::Image("/srv/pbx.ova".to_owned());
-    let machine = cluster.create(NewVps {
+    let machine = cluster.create(NewServer {
         engine: Some(EngineKind::Qemu),
         may_emulate: true,
         source,
         ..new("machine")
     });
-    cluster.grant(set_option(machine, VpsOption::Disk(20 << 30)));
+    cluster.grant(set_option(machine, ServerOption::Disk(20 << 30)));
     for smaller in [0, 10 << 30] {
-        cluster.refuse(set_option(machine, VpsOption::Disk(smaller)), "invalid_value", "20 GiB or more");
+        cluster.refuse(set_option(machine, ServerOption::Disk(smaller)), "invalid_value", "20 GiB or more");
     }
-    cluster.grant(set_option(machine, VpsOption::Uefi(true)));
-    cluster.refuse(set_option(cluster.pbx, VpsOption::Uefi(true)), "invalid_value", "for virtual machines");
+    cluster.grant(set_option(machine, ServerOption::Uefi(true)));
+    cluster.refuse(set_option(cluster.pbx, ServerOption::Uefi(true)), "invalid_value", "for virtual machines");
 }

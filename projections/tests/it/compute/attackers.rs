@@ -19,7 +19,7 @@ impl Cluster {
             self.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
             for name in names {
                 let (partition, memory_bytes) = (Some(partition.to_owned()), Some(64 << 20));
-                self.create(NewVps { partition, memory_bytes, host: Some(THIS), ..new(name) });
+                self.create(NewServer { partition, memory_bytes, host: Some(THIS), ..new(name) });
             }
         }
         self

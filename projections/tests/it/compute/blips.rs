@@ -16,7 +16,7 @@ impl Cluster {
         self.order(CommandBody::MarkHostActive { host: ONE });
         self.due();
         self.clean(TWO);
-        assert!(self.state().takeover_of(self.vps("pbx")).is_none());
+        assert!(self.state().takeover_of(self.server("pbx")).is_none());
     }
 
     fn outcome_of(&self, job: JobId) -> Option<&str> {
@@ -32,13 +32,13 @@ fn running() -> Cluster {
 
 /// A cluster for each kind of task, with that task at work.
 fn with_each_task() -> impl Iterator<Item = (Cluster, JobId)> {
-    let commands: [fn(VpsId) -> ComputeCommand; 6] = [
+    let commands: [fn(ServerId) -> ComputeCommand; 6] = [
         ComputeCommand::Replicate,
         ComputeCommand::Restart,
-        |vps| ComputeCommand::Snapshot(vps, "before".to_owned()),
-        |vps| clone_of(vps, "twin"),
-        |vps| ComputeCommand::WhenIdle(vps, IdleWork::Stop(None), 600),
-        |vps| ComputeCommand::WhenIdle(vps, IdleWork::Move(Some(TWO)), 600),
+        |server| ComputeCommand::Snapshot(server, "before".to_owned()),
+        |server| clone_of(server, "twin"),
+        |server| ComputeCommand::WhenIdle(server, IdleWork::Stop(None), 600),
+        |server| ComputeCommand::WhenIdle(server, IdleWork::Move(Some(TWO)), 600),
     ];
     commands.into_iter().map(|command| {
         let mut cluster = running();
@@ -63,13 +63,13 @@ fn a_task_stands_still_during_a_failover_and_goes_on_if_that_is_cancelled() {
 fn a_task_ends_when_the_failover_is_certain_and_leaves_its_epoch_and_volume_alone() {
     for (mut cluster, task) in with_each_task() {
         let failover = cluster.suspect_its_host();
-        let epoch = cluster.vps("pbx").epoch;
+        let epoch = cluster.server("pbx").epoch;
         cluster.report(THREE, Report::Lapsed(failover));
         assert_eq!(cluster.outcome_of(task), Some("cancelled"));
-        assert_eq!(cluster.vps("pbx").epoch, epoch);
+        assert_eq!(cluster.server("pbx").epoch, epoch);
         assert_eq!(cluster.state().host_with_blocking_leftover(cluster.state().job(failover).unwrap()), None);
         cluster.work_on(failover, None);
-        assert_eq!(cluster.vps("pbx").place.host, TWO);
+        assert_eq!(cluster.server("pbx").place.host, TWO);
     }
 }
 
@@ -82,9 +82,9 @@ fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
     cluster.suspect_its_host();
     assert_eq!(cluster.start_due()[0].step(), Some(Step::AwaitIdle));
     cluster.hear_its_host_again();
-    let epoch = cluster.vps("pbx").epoch;
+    let epoch = cluster.server("pbx").epoch;
     cluster.work_on(task, Some(Step::Stop));
-    assert!(epoch < cluster.vps("pbx").epoch);
+    assert!(epoch < cluster.server("pbx").epoch);
 }
 
 #[test]
@@ -93,10 +93,10 @@ fn a_rollback_that_is_fetching_its_data_waits_too() {
         let mut cluster = running();
         cluster.world.pass(60);
         cluster.run("geo");
-        assert_eq!(cluster.state().replicas(cluster.vps("pbx")).count(), 2);
-        let point = cluster.state().replicas(cluster.vps("pbx")).next().unwrap().id;
-        let place = cluster.vps("pbx").place.clone();
-        cluster.report(ONE, Report::Lost { vps: cluster.pbx, pool: place.pool, points: vec![point] });
+        assert_eq!(cluster.state().replicas(cluster.server("pbx")).count(), 2);
+        let point = cluster.state().replicas(cluster.server("pbx")).next().unwrap().id;
+        let place = cluster.server("pbx").place.clone();
+        cluster.report(ONE, Report::Lost { server: cluster.pbx, pool: place.pool, points: vec![point] });
         cluster.grant(ComputeCommand::Rollback(point));
         let task = cluster.job().id;
         assert_eq!(cluster.job().step(), Some(Step::Send));
@@ -104,16 +104,16 @@ fn a_rollback_that_is_fetching_its_data_waits_too() {
         assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
         if is_cancelled {
             cluster.hear_its_host_again();
-            let epoch = cluster.vps("pbx").epoch;
+            let epoch = cluster.server("pbx").epoch;
             cluster.work_on(task, Some(Step::Stop));
-            assert!(epoch < cluster.vps("pbx").epoch);
+            assert!(epoch < cluster.server("pbx").epoch);
             cluster.work_on(task, None);
             assert_eq!(cluster.outcome_of(task), Some("completed"));
         } else {
-            let epoch = cluster.vps("pbx").epoch;
+            let epoch = cluster.server("pbx").epoch;
             cluster.report(THREE, Report::Lapsed(failover));
             assert_eq!(cluster.outcome_of(task), Some("cancelled"));
-            assert_eq!(cluster.vps("pbx").epoch, epoch);
+            assert_eq!(cluster.server("pbx").epoch, epoch);
         }
     }
 }

@@ -6,7 +6,7 @@ use log_format::event::BridgeState::{Missing, NotABridge, Other, Own, RangeReach
 use super::*;
 
 impl Cluster {
-    fn lan(&self) -> VpsNetwork {
+    fn lan(&self) -> ServerNetwork {
         self.state().network("lan").unwrap().clone()
     }
 
@@ -54,7 +54,7 @@ fn a_network_stays_the_administrators_when_its_bridge_is_late_on_every_host() {
 fn a_silent_host_may_have_a_bridge_that_was_named() {
     let mut cluster = Cluster::new();
     cluster.lose(THREE);
-    let plain = VpsNetwork { bridge: "pal-new".to_owned(), ..network("new", "10.2.0.0/24", SYSTEM) };
+    let plain = ServerNetwork { bridge: "pal-new".to_owned(), ..network("new", "10.2.0.0/24", SYSTEM) };
     cluster.grant(ComputeCommand::add_plain_network(plain.clone()));
     for host in [ONE, TWO] {
         cluster.report(host, Report::Bridges(vec![(cluster.lan(), Missing), (plain.clone(), Missing)]));
@@ -73,7 +73,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     for command in [
         ComputeCommand::Move(cluster.pbx, Some(TWO)),
         cluster.takeover(false),
-        create(NewVps { host: Some(TWO), ..new("other") }),
+        create(NewServer { host: Some(TWO), ..new("other") }),
         restore(Some(NicRequest::default())),
     ] {
         cluster.refuse(command, "bridge_missing", "host host2 has no bridge br0 for the network lan");
@@ -92,7 +92,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
 fn a_server_that_has_lost_its_bridge_gets_a_start_that_is_no_restart() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
-    let running = |is_impaired| [Running { vps: cluster.pbx, mac: None, is_impaired }];
+    let running = |is_impaired| [Running { server: cluster.pbx, mac: None, is_impaired }];
     assert_eq!(cluster.planned(ONE, &running(false)), []);
     let [planned] = &cluster.planned(ONE, &running(true))[..] else { panic!() };
     assert!(matches!(planned.action, Action::Request(EngineRequest::Start(..), _)) && !planned.is_restart);

@@ -15,8 +15,8 @@ impl Cluster {
     }
 }
 
-pub(super) fn sized(name: &str, memory_gib: u64, host: Option<HostId>) -> NewVps {
-    NewVps { memory_bytes: Some(memory_gib * GIB), host, ..new(name) }
+pub(super) fn sized(name: &str, memory_gib: u64, host: Option<HostId>) -> NewServer {
+    NewServer { memory_bytes: Some(memory_gib * GIB), host, ..new(name) }
 }
 
 fn main_pool(host: HostId) -> PoolRef {
@@ -30,16 +30,16 @@ fn a_server_that_cannot_fit_is_refused_with_the_figures() {
         cluster.measure(host, 8, 50);
     }
     cluster.refuse(create(sized("a", 9, None)), "no_capacity", "it has 8 GiB");
-    let vps = cluster.create(sized("a", 8, Some(TWO)));
+    let server = cluster.create(sized("a", 8, Some(TWO)));
     cluster.create(sized("b", 8, Some(TWO)));
     cluster.refuse(create(sized("c", 1, Some(TWO))), "no_capacity", "others have 16 GiB");
-    cluster.refuse(clone_of(vps, "c"), "no_capacity", "0 B are left");
+    cluster.refuse(clone_of(server, "c"), "no_capacity", "0 B are left");
     cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(TWO)), "no_capacity", "512 MiB of memory");
     cluster.refuse(set_memory(cluster.pbx, 9 * GIB), "no_capacity", "9 GiB of memory");
-    cluster.refuse(set_option(vps, VpsOption::Disk(101 * GIB)), "no_capacity", "holds 100 GiB");
+    cluster.refuse(set_option(server, ServerOption::Disk(101 * GIB)), "no_capacity", "holds 100 GiB");
 
     cluster.grant(ComputeCommand::SetOverbooking(300));
-    cluster.complete(clone_of(vps, "c"));
+    cluster.complete(clone_of(server, "c"));
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn a_takeover_goes_on_although_its_host_is_booked_out() {
     cluster.measure(TWO, 1, 50);
     cluster.grant(ComputeCommand::SetOverbooking(10));
     cluster.complete(cluster.takeover(false));
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_server_stays_near_while_there_is_memory_and_room_and_else_goes_to_the_roomi
     cluster.measure(THREE, 64, 10);
     cluster.create(sized("near", 3, None));
     cluster.create(sized("far", 3, None));
-    assert_eq!(["near", "far"].map(|name| cluster.vps(name).place.host), [ONE, TWO]);
+    assert_eq!(["near", "far"].map(|name| cluster.server(name).place.host), [ONE, TWO]);
 
     cluster.measure(THREE, 64, 1);
     cluster.refuse(create(sized("c", 1, Some(THREE))), "no_capacity", "has 1 GiB free of 100 GiB");
@@ -84,7 +84,7 @@ fn a_limit_for_io_is_refused_where_it_would_not_hold() {
     let mut on_zfs = capabilities();
     on_zfs.pools[0].kind = StoreKind::Zfs;
     cluster.report(ONE, Report::Capabilities(Some(on_zfs), 20));
-    cluster.refuse(set_option(cluster.pbx, VpsOption::Io(5)), "invalid_value", "cannot be kept on ZFS");
+    cluster.refuse(set_option(cluster.pbx, ServerOption::Io(5)), "invalid_value", "cannot be kept on ZFS");
 }
 
 #[test]

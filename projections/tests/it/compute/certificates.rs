@@ -14,8 +14,8 @@ fn account(directory: &str) -> ComputeCommand {
     ComputeCommand::Certificate(CertificateCommand::SetAccount(AcmeSet { settings, key: sealed() }))
 }
 
-fn add(name: &str, vps: Option<VpsId>) -> ComputeCommand {
-    ComputeCommand::Certificate(CertificateCommand::Add(name.to_owned(), vps))
+fn add(name: &str, server: Option<ServerId>) -> ComputeCommand {
+    ComputeCommand::Certificate(CertificateCommand::Add(name.to_owned(), server))
 }
 
 impl Cluster {
@@ -35,7 +35,7 @@ impl Cluster {
 
     pub(super) fn issue(&mut self, days: u64) -> &mut Self {
         self.tell(CertificateCommand::Issued(CertificateIssued {
-            server: Some(self.vps("pbx").subject()),
+            server: Some(self.server("pbx").subject()),
             names: vec![NAME.to_owned()],
             directory: "https://ca.example.com".to_owned(),
             serial: days.to_string(),
@@ -48,7 +48,7 @@ impl Cluster {
 
     pub(super) fn fail_order(&mut self, not_before: Option<Timestamp>) {
         let (server, names, problem) =
-            (Some(self.vps("pbx").subject()), vec![NAME.to_owned()], "no".to_owned());
+            (Some(self.server("pbx").subject()), vec![NAME.to_owned()], "no".to_owned());
         self.tell(CertificateCommand::Failed(CertificateFailed {
             server,
             names,
@@ -61,9 +61,9 @@ impl Cluster {
 
     pub(super) fn install(&mut self, problem: Option<&str>) {
         self.tell(CertificateCommand::Installed(CertificateInstalled {
-            subject: self.vps("pbx").subject(),
+            subject: self.server("pbx").subject(),
             serial: self.certificate().record.issued.as_ref().unwrap().serial.clone(),
-            run: self.vps("pbx").condition.1,
+            run: self.server("pbx").condition.1,
             is_in_use: problem.is_none(),
             problem: problem.map(str::to_owned),
         }));

@@ -9,7 +9,7 @@ use projections::decide::{NetworkOffer, PartitionCommand, ServiceReport, TestCal
 
 use super::*;
 
-const VPS: VpsId = VpsId::new([1; 16]);
+const SERVER: ServerId = ServerId::new([1; 16]);
 const POINT: RecoveryPointId = RecoveryPointId::new([2; 16]);
 const JOB: JobId = JobId::new([3; 16]);
 /// Forms that only keep their position, and so have no sample.
@@ -32,45 +32,45 @@ fn service() -> ServiceReport {
 fn reports() -> Vec<Report> {
     let results =
         [RoutineResult::Unchanged, RoutineResult::Changed, RoutineResult::Copied(7), RoutineResult::Failed];
-    let leftover = Leftover { place: main_pool(TWO), vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
+    let leftover = Leftover { place: main_pool(TWO), server: SERVER, remains: LeftoverKind::Snapshot(POINT) };
     vec![
         Report::Capabilities(Some(capabilities()), 20),
-        Report::Condition { vps: VPS, generation: 3, condition: Condition::Running(Some(mac(9))) },
+        Report::Condition { server: SERVER, generation: 3, condition: Condition::Running(Some(mac(9))) },
         Report::Step { job: JOB, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
         Report::Cleared { leftover: leftover.clone(), is_kept: true },
         Report::Due,
         Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
-        Report::Lost { vps: VPS, pool: text("main"), points: vec![POINT] },
-        Report::Measured(VPS, POINT, 1 << 30),
+        Report::Lost { server: SERVER, pool: text("main"), points: vec![POINT] },
+        Report::Measured(SERVER, POINT, 1 << 30),
         Report::Capacity(Capacity {
             memory_bytes: 1 << 30,
             processors: 2,
             pools: Vec::new(),
             taken_macs: vec![mac(9)],
         }),
-        Report::Filtered(vec![(VPS, vec![Filtered::DhcpAnswer])]),
-        Report::SipAnswered(VPS, 5_060),
-        Report::Silent(VPS, Timestamp::from_seconds(1)),
+        Report::Filtered(vec![(SERVER, vec![Filtered::DhcpAnswer])]),
+        Report::SipAnswered(SERVER, 5_060),
+        Report::Silent(SERVER, Timestamp::from_seconds(1)),
         Report::LeasePolicy(
             Timestamp::from_seconds(1),
             LeasePolicy { seconds: 15, unplugs: true, absence: Some(LeaseAbsence::Stopped(3_600)) },
         ),
-        Report::Waive(vec![VPS]),
-        Report::Leased(vec![(VPS, Timestamp::from_seconds(1))]),
+        Report::Waive(vec![SERVER]),
+        Report::Leased(vec![(SERVER, Timestamp::from_seconds(1))]),
         Report::Lapsed(JOB),
-        Report::FailOver(VPS),
+        Report::FailOver(SERVER),
         Report::Usage(UsageReport {
             host: TWO,
             day: 20_454,
             skipped: 300,
             is_last: true,
             servers: vec![ServerUsage {
-                subject: Subject { id: VPS, name: text("pbx"), partition: text("acme") },
+                subject: Subject { id: SERVER, name: text("pbx"), partition: text("acme") },
                 until: Timestamp::from_seconds(1),
                 usage: Usage { running_millis: 1, sent_bytes: 2, most_calls: Some(3), ..Usage::default() },
             }],
         }),
-        Report::VolumeSize(VPS, 1 << 30),
+        Report::VolumeSize(SERVER, 1 << 30),
         Report::Fault(FaultObserved { host: TWO, fault: HostFault::Uplink(text("lan")), seconds: Some(0) }),
         Report::PhonesBack(
             JobId::new([7; 16]),
@@ -82,32 +82,32 @@ fn reports() -> Vec<Report> {
             },
         ),
         Report::FirstDefaults,
-        Report::Routines(results.map(|result| (VPS, RunId::new([4; 16]), result)).into()),
+        Report::Routines(results.map(|result| (SERVER, RunId::new([4; 16]), result)).into()),
         Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, generation: 7, problem: None }),
         Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
-        Report::Serves(VPS, service()),
+        Report::Serves(SERVER, service()),
         Report::Mounted(text("vault"), true),
         Report::HookLimit(text("switch"), Some(50)),
-        Report::CallBaseline(VPS, Box::default()),
-        Report::Fraud(VPS),
-        Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
+        Report::CallBaseline(SERVER, Box::default()),
+        Report::Fraud(SERVER),
+        Report::EarlierChoices([Choice::BlockScope, Choice::Restart(SERVER)].into()),
         Report::PublicAddresses(Vec::new(), None),
         super::encryption::sending(TWO, Some(KeySlot::Odd)),
         failed_test_call(),
-        Report::Dialling(VPS, Box::default()),
-        Report::TollStop(VPS, Box::default()),
+        Report::Dialling(SERVER, Box::default()),
+        Report::TollStop(SERVER, Box::default()),
     ]
 }
 
 fn failed_test_call() -> Report {
     let occasion = TestCallOccasion::Update;
-    Report::TestCall { vps: VPS, occasion, job: Some(JOB), call: test_calls::REFUSED }
+    Report::TestCall { server: SERVER, occasion, job: Some(JOB), call: test_calls::REFUSED }
 }
 
-fn new_vps() -> NewVps {
-    NewVps {
+fn new_server() -> NewServer {
+    NewServer {
         password: Some(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] }),
         partition: Some(text("acme")),
         host: Some(TWO),
@@ -122,23 +122,23 @@ fn new_vps() -> NewVps {
 
 fn new_clone() -> NewClone {
     let (name, replicate, exclusion) = (text("copy"), Some(text("geo")), BackupExclusion::Next);
-    NewClone { original: VPS, name, card: card(), replicate, exclusion, is_on: true, with_trunks: false }
+    NewClone { original: SERVER, name, card: card(), replicate, exclusion, is_on: true, with_trunks: false }
 }
 
 fn commands_up_to_level_7() -> Vec<ComputeCommand> {
-    let new = new_vps();
+    let new = new_server();
     let rules =
         Some(OwnRules { modes: vec![(Rule::NotSip, RuleMode::Off)], bad_registrations_per_minute: Some(7) });
     let (exclusion, name) = (BackupExclusion::Next, Some(text("new")));
-    let change = VpsChange {
+    let change = ServerChange {
         name: name.clone(),
         mac: Some(mac(9)),
         exclusion: Some(exclusion),
         rules,
-        ..VpsChange::default()
+        ..ServerChange::default()
     };
     let (options, address, [dataset, _]) =
-        (vec![VpsOption::Cpus(Cpus(150))], [10, 1, 0, 2].into(), backups(last(2), true));
+        (vec![ServerOption::Cpus(Cpus(150))], [10, 1, 0, 2].into(), backups(last(2), true));
     vec![
         ComputeCommand::Report(Report::Due),
         ComputeCommand::MakePool {
@@ -153,19 +153,19 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         create(new.clone()),
         ComputeCommand::Clone(new_clone()),
         ComputeCommand::Restore { with_trunks: false, point: POINT, name, card: Some(card()) },
-        ComputeCommand::Change(VPS, change.clone(), Vec::new()),
-        ComputeCommand::Start(VPS),
-        ComputeCommand::Stop(VPS, Some(5)),
-        ComputeCommand::Delete(VPS),
-        ComputeCommand::Move(VPS, Some(TWO)),
+        ComputeCommand::Change(SERVER, change.clone(), Vec::new()),
+        ComputeCommand::Start(SERVER),
+        ComputeCommand::Stop(SERVER, Some(5)),
+        ComputeCommand::Delete(SERVER),
+        ComputeCommand::Move(SERVER, Some(TWO)),
         ComputeCommand::Takeover {
-            vps: VPS,
+            server: SERVER,
             to: TWO,
             point: Some(POINT),
             is_forced: true,
             reason: text("fire"),
         },
-        ComputeCommand::RestoreTestOnHost(VPS, TWO),
+        ComputeCommand::RestoreTestOnHost(SERVER, TWO),
         ComputeCommand::RestoreTest(POINT),
         ComputeCommand::RemovePoint(POINT),
         ComputeCommand::Cancel(JOB),
@@ -182,10 +182,10 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
             failover: None,
         }),
         ComputeCommand::Create(new, options.clone(), None),
-        ComputeCommand::Change(VPS, change, options),
-        ComputeCommand::AddAddress(VPS, card()),
-        ComputeCommand::RemoveAddress(VPS, address),
-        ComputeCommand::ChangeAddress(VPS, address, card()),
+        ComputeCommand::Change(SERVER, change, options),
+        ComputeCommand::AddAddress(SERVER, card()),
+        ComputeCommand::RemoveAddress(SERVER, address),
+        ComputeCommand::ChangeAddress(SERVER, address, card()),
     ]
 }
 
@@ -198,20 +198,20 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
     let (name, exclusion, pool) = (text("pbx"), BackupExclusion::Next, Some(text("main")));
     let change = NetworkChange { has_decoys: None, name_servers: Some(name_servers), has_nat: Some(false) };
     vec![
-        ComputeCommand::Create(new_vps(), vec![VpsOption::TimeZone(text("UTC"))], Some(setup)),
+        ComputeCommand::Create(new_server(), vec![ServerOption::TimeZone(text("UTC"))], Some(setup)),
         ComputeCommand::Clone(NewClone {
             with_trunks: false,
-            original: VPS,
+            original: SERVER,
             name,
             card: card(),
             replicate: None,
             exclusion,
             is_on: false,
         }),
-        ComputeCommand::Enter(VPS, GuestAccess::Shell { user: text("root") }),
-        ComputeCommand::Restart(VPS),
-        ComputeCommand::Snapshot(VPS, text("monday")),
-        ComputeCommand::RemoveSnapshot(VPS, text("monday")),
+        ComputeCommand::Enter(SERVER, GuestAccess::Shell { user: text("root") }),
+        ComputeCommand::Restart(SERVER),
+        ComputeCommand::Snapshot(SERVER, text("monday")),
+        ComputeCommand::RemoveSnapshot(SERVER, text("monday")),
         ComputeCommand::Rollback(POINT),
         ComputeCommand::AddImage(NewImage {
             name: text("pbx"),
@@ -251,14 +251,14 @@ fn commands_about_failovers() -> Vec<ComputeCommand> {
             awaits_start_time: false,
             failover: Some(failover),
         }),
-        ComputeCommand::WhenIdle(VPS, IdleWork::Move(Some(TWO)), 1_800),
+        ComputeCommand::WhenIdle(SERVER, IdleWork::Move(Some(TWO)), 1_800),
         ComputeCommand::Drain(TWO, 1_800),
         ComputeCommand::Undrain(TWO, 1_800),
     ]
 }
 
-fn foreign_spec() -> VpsSpec {
-    VpsSpec {
+fn foreign_spec() -> ServerSpec {
+    ServerSpec {
         name: text("pbx"),
         partition: text(SYSTEM),
         engine: EngineKind::Lxc,
@@ -298,7 +298,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         policy: policy.clone(),
     };
     let import =
-        NewImport { new: *new.clone(), host: Some(TWO), pool: None, original: Some(VPS), with_trunks: true };
+        NewImport { new: *new.clone(), host: Some(TWO), pool: None, original: Some(SERVER), with_trunks: true };
     let restore = NewRestore {
         point: POINT,
         name: None,
@@ -308,7 +308,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
     };
     vec![
         RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
-        RemoteCommand::AdoptServer(main_pool(TWO), VPS, Epoch::new(2), new),
+        RemoteCommand::AdoptServer(main_pool(TWO), SERVER, Epoch::new(2), new),
         RemoteCommand::AdoptPoints(main_pool(TWO), vec![found(1, 2, &spec)]),
         RemoteCommand::AddRepository(dataset.clone(), repository.clone()),
         RemoteCommand::ChangeRepository(dataset.clone(), repository.clone()),
@@ -317,9 +317,9 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::ChangeSource(site(), policy),
         RemoteCommand::RemoveSite(site(), true),
         RemoteCommand::MapNetwork(site(), text("lan"), Some(text("spare"))),
-        RemoteCommand::TakeOver(VPS, Some(POINT)),
-        RemoteCommand::FailBack(VPS),
-        RemoteCommand::FailBackTo(VPS, TWO),
+        RemoteCommand::TakeOver(SERVER, Some(POINT)),
+        RemoteCommand::FailBack(SERVER),
+        RemoteCommand::FailBackTo(SERVER, TWO),
         RemoteCommand::ImportCopy(Box::new(import.clone())),
         RemoteCommand::RestoreInto(restore.clone()),
         RemoteCommand::KeepSettings(Trusted::Restore(restore)),
@@ -338,9 +338,9 @@ fn remote_reports() -> Vec<RemoteReport> {
         customer: text("acme"),
         nics: foreign_spec().nics,
         trunks: Trunks::Off,
-        ancestor: VPS,
+        ancestor: SERVER,
     };
-    let reported = ReportedServer { vps: VPS, state: SourceState::Stopped, settings: Some(settings) };
+    let reported = ReportedServer { server: SERVER, state: SourceState::Stopped, settings: Some(settings) };
     vec![
         RemoteReport::Found(text("vault"), vec![*copy.clone()]),
         RemoteReport::Missing(text("vault"), vec![POINT]),
@@ -349,17 +349,17 @@ fn remote_reports() -> Vec<RemoteReport> {
         RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },
         RemoteReport::Received { site: site(), copy, answers_sip: true, keep: 2 },
         RemoteReport::Lists { site: site(), file: SharedFile::of(b"list"), counts: (1, 2), allowed },
-        RemoteReport::SnapshotWanted { site: site(), vps: VPS, point: POINT, is_last: true },
-        RemoteReport::Failbacks { site: site(), open: vec![VPS], done: vec![(VPS, POINT)] },
-        RemoteReport::SiteAnswered { site: site(), reported: vec![(VPS, POINT)], taken_over: Ok(vec![VPS]) },
+        RemoteReport::SnapshotWanted { site: site(), server: SERVER, point: POINT, is_last: true },
+        RemoteReport::Failbacks { site: site(), open: vec![SERVER], done: vec![(SERVER, POINT)] },
+        RemoteReport::SiteAnswered { site: site(), reported: vec![(SERVER, POINT)], taken_over: Ok(vec![SERVER]) },
         RemoteReport::ServersReported(site(), vec![reported]),
-        RemoteReport::PowerAtSite(site(), vec![(VPS, false)]),
+        RemoteReport::PowerAtSite(site(), vec![(SERVER, false)]),
         RemoteReport::Examined(RepositoryExamined {
             dataset: text("vault"),
             refuses_removal: true,
             integrity: Some(Integrity::Whole),
         }),
-        RemoteReport::BuiltOn(site(), VPS, None),
+        RemoteReport::BuiltOn(site(), SERVER, None),
     ]
 }
 
@@ -378,9 +378,9 @@ fn partition_commands() -> Vec<ComputeCommand> {
         PartitionCommand::Suspend(text("unpaid")),
         PartitionCommand::Resume,
         PartitionCommand::Remove,
-        PartitionCommand::TakeServer(VPS),
+        PartitionCommand::TakeServer(SERVER),
         PartitionCommand::OfferNetwork(text("lan")),
-        PartitionCommand::SetLimits(vec![VpsOption::Io(5)]),
+        PartitionCommand::SetLimits(vec![ServerOption::Io(5)]),
         PartitionCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
         PartitionCommand::Equip(true),
     ];
@@ -399,9 +399,9 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::RemoteReport(remote_reports().remove(0)),
             partition_commands().remove(0),
             ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
-            ComputeCommand::MoveLive(VPS, HostId::new(2)),
+            ComputeCommand::MoveLive(SERVER, HostId::new(2)),
             ComputeCommand::Clone(NewClone {
-                original: VPS,
+                original: SERVER,
                 name: text("b"),
                 card: NicRequest::default(),
                 replicate: None,
@@ -418,27 +418,27 @@ fn commands() -> Vec<ComputeCommand> {
                 failover: Some(FailoverMode::Automatic),
                 backup: Some(BackupTarget::Off),
             }),
-            ComputeCommand::Replicate(VPS),
-            ComputeCommand::BackUp(VPS),
+            ComputeCommand::Replicate(SERVER),
+            ComputeCommand::BackUp(SERVER),
             routing::add_public(Some("switch")),
             ComputeCommand::KeepCalls(projections::decide::RetentionChange {
                 message_days: Some(3),
                 ..Default::default()
             }),
-            ComputeCommand::ReadCalls(vec![projections::decide::RecordedSystem::Server(VPS)], true),
+            ComputeCommand::ReadCalls(vec![projections::decide::RecordedSystem::Server(SERVER)], true),
             ComputeCommand::MoveToPool(
-                VPS,
+                SERVER,
                 PoolRef { host: HostId::new(2), pool: "shared".to_owned() },
                 Some(60),
             ),
             move_batch(),
-            ComputeCommand::Certificate(CertificateCommand::Add("a.b".to_owned(), Some(VPS))),
-            ComputeCommand::Purge(VPS),
-            ComputeCommand::Undelete(VPS, Some(text("b"))),
-            ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, VPS),
+            ComputeCommand::Certificate(CertificateCommand::Add("a.b".to_owned(), Some(SERVER))),
+            ComputeCommand::Purge(SERVER),
+            ComputeCommand::Undelete(SERVER, Some(text("b"))),
+            ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, SERVER),
             ComputeCommand::SetTolls(Default::default()),
             ComputeCommand::Probed(Box::new(Probed {
-                claim: AddressClaim::Undelete(VPS, None),
+                claim: AddressClaim::Undelete(SERVER, None),
                 answers: Vec::new(),
             })),
             ComputeCommand::ChangeDataset(Dataset {
@@ -447,9 +447,9 @@ fn commands() -> Vec<ComputeCommand> {
                 retention: last(2),
                 tests_each_backup: true,
             }),
-            ComputeCommand::TestCall(VPS, TestCallCommand::Set(test_calls::account("199", "600"))),
+            ComputeCommand::TestCall(SERVER, TestCallCommand::Set(test_calls::account("199", "600"))),
             ComputeCommand::SetHome(Default::default()),
-            ComputeCommand::AllowTolls(VPS),
+            ComputeCommand::AllowTolls(SERVER),
         ],
     ]
     .concat()
@@ -457,7 +457,7 @@ fn commands() -> Vec<ComputeCommand> {
 
 fn move_batch() -> ComputeCommand {
     let work = BatchWork { action: BatchAction::Move, to: Some(TWO), idle_seconds: Some(60) };
-    ComputeCommand::Batch(BatchCommand::Order(work, vec![VPS]))
+    ComputeCommand::Batch(BatchCommand::Order(work, vec![SERVER]))
 }
 
 fn further_routing_commands() -> [ComputeCommand; 6] {
@@ -467,13 +467,13 @@ fn further_routing_commands() -> [ComputeCommand; 6] {
         closes_others: Some(true),
         ..Default::default()
     };
-    let remove = RoutingCommand::RemoveForward(VPS, Protocol::Tcp, PortRange::single(5070));
+    let remove = RoutingCommand::RemoveForward(SERVER, Protocol::Tcp, PortRange::single(5070));
     [
         routing::span("lan", true),
-        routing::forward(VPS, (5070, 5070), 5060, None),
+        routing::forward(SERVER, (5070, 5070), 5060, None),
         ComputeCommand::Routing(remove),
-        ComputeCommand::Routing(RoutingCommand::MoveForwards(VPS, Some(routing::PUBLIC))),
-        ComputeCommand::Routing(RoutingCommand::ChangePorts(VPS, ports)),
+        ComputeCommand::Routing(RoutingCommand::MoveForwards(SERVER, Some(routing::PUBLIC))),
+        ComputeCommand::Routing(RoutingCommand::ChangePorts(SERVER, ports)),
         ComputeCommand::Routing(RoutingCommand::SetEncryption {
             encrypt: Some(Encrypt::Always),
             rotates: true,
@@ -491,9 +491,9 @@ fn fencing_commands() -> impl Iterator<Item = ComputeCommand> {
     };
     let reports = [
         FencingReport::Paths(vec![(text("lan"), path)]),
-        FencingReport::Staged(vec![(VPS, Timestamp::ZERO)]),
-        FencingReport::Asked(vec![(VPS, TWO, Some(false))]),
-        FencingReport::RanAlone { vps: VPS, pool: text("main"), holder: ONE },
+        FencingReport::Staged(vec![(SERVER, Timestamp::ZERO)]),
+        FencingReport::Asked(vec![(SERVER, TWO, Some(false))]),
+        FencingReport::RanAlone { server: SERVER, pool: text("main"), holder: ONE },
     ];
     let choice = ComputeCommand::Routing(RoutingCommand::SetFence(text("lan"), NetworkFence::Gateway));
     let reach =
@@ -511,7 +511,7 @@ fn no_command_changes_its_bytes() {
         String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")))
     };
     let waits =
-        [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle(VPS, work, 60));
+        [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle(SERVER, work, 60));
     let reports = reports().into_iter().map(ComputeCommand::Report);
     let remote = remote_commands().into_iter().skip(1).map(ComputeCommand::Remote);
     let learnt = remote_reports().into_iter().skip(1).map(ComputeCommand::RemoteReport);
@@ -522,9 +522,9 @@ fn no_command_changes_its_bytes() {
         .chain(learnt)
         .chain(further_routing_commands())
         .chain(fencing_commands())
-        .chain([ComputeCommand::TestCall(VPS, TestCallCommand::Record(test_calls::WORKS))])
+        .chain([ComputeCommand::TestCall(SERVER, TestCallCommand::Record(test_calls::WORKS))])
         .chain(
-            [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![VPS])]
+            [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![SERVER])]
                 .map(ComputeCommand::Batch),
         )
         .chain(partition_commands().into_iter().skip(1))

@@ -96,7 +96,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
             "dataset list",
         ),
         (Schedule { destination: Destination::Host(HostId::new(9), 1), ..geo(2) }, "not_found", "host"),
-        (Schedule { selection: Selection::Listed(vec![VpsId::default()]), ..geo(2) }, "not_found", "server"),
+        (Schedule { selection: Selection::Listed(vec![ServerId::default()]), ..geo(2) }, "not_found", "server"),
     ] {
         cluster.refuse(ComputeCommand::add_schedule(wanted), code, words);
     }
@@ -162,7 +162,7 @@ fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_fi
     cluster.grant(ComputeCommand::add_schedule(Schedule { limit_mbps: Some(100), ..geo(2) }));
     cluster.run("geo");
     let other = cluster.create(new("other"));
-    cluster.create(NewVps { host: Some(TWO), ..new("there") });
+    cluster.create(NewServer { host: Some(TWO), ..new("there") });
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     assert_eq!(cluster.last_run("geo").waiting, [other, cluster.pbx]);
     cluster.due();
@@ -177,7 +177,7 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
     let mut cluster = Cluster::new();
     let four = cluster.add_host(4);
     for (number, host) in [ONE; 5].into_iter().chain([THREE; 2]).enumerate() {
-        cluster.create(NewVps { host: Some(host), ..new(&format!("vps{number}")) });
+        cluster.create(NewServer { host: Some(host), ..new(&format!("vps{number}")) });
     }
     let far = Schedule { name: "far".to_owned(), destination: Destination::Host(four, 1), ..geo(2) };
     [far, geo(2)].into_iter().for_each(|job| drop(cluster.grant(ComputeCommand::add_schedule(job))));
@@ -262,7 +262,7 @@ fn a_checked_dataset_tries_each_new_backup() {
         (JobKind::RestoreTest { point: cluster.points(THREE)[0] }, THREE)
     );
     cluster.work_until(None);
-    assert!(cluster.vps("pbx").replica_tested_at.is_some());
+    assert!(cluster.server("pbx").replica_tested_at.is_some());
 }
 
 #[test]
@@ -273,7 +273,7 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
         backups(last(5), false).into_iter().for_each(|command| drop(cluster.grant(command)));
         cluster.grant(ComputeCommand::Change(
             cluster.pbx,
-            VpsChange { exclusion: Some(exclusion), ..VpsChange::default() },
+            ServerChange { exclusion: Some(exclusion), ..ServerChange::default() },
             Vec::new(),
         ));
         cluster.replicate();
@@ -308,7 +308,7 @@ fn a_clone_joins_the_replication_job_that_it_names() {
     cluster.refuse(clone("no"), "invalid_value", "palisade replication list");
     cluster.complete(clone("geo"));
     cluster.run("geo");
-    assert_eq!((cluster.points(TWO).len(), cluster.vps("copy").profile.exclusion), (2, exclusion));
+    assert_eq!((cluster.points(TWO).len(), cluster.server("copy").profile.exclusion), (2, exclusion));
 }
 
 #[test]

@@ -31,7 +31,7 @@ impl Cluster {
 
     /// Lets every server start, and makes all copies that are due.
     pub(super) fn settle_copies(&mut self) {
-        for name in Vec::from_iter(self.state().servers().map(|vps| vps.profile.name.clone())) {
+        for name in Vec::from_iter(self.state().servers().map(|server| server.profile.name.clone())) {
             self.observe(&name, Condition::Running(None));
         }
         while let Some(job) = self.start_due().first() {
@@ -53,7 +53,7 @@ impl Cluster {
     }
 
     fn replicas_of(&self, name: &str) -> Vec<RecoveryPoint> {
-        self.state().replicas(self.vps(name)).cloned().collect()
+        self.state().replicas(self.server(name)).cloned().collect()
     }
 }
 
@@ -121,7 +121,7 @@ fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_c
 fn full_copies_that_last_for_hours_hold_up_no_routine_copy() {
     let mut cluster = Cluster::safe();
     for number in 0..20 {
-        cluster.create(NewVps { host: Some(ONE), ..new(&format!("big{number}")) });
+        cluster.create(NewServer { host: Some(ONE), ..new(&format!("big{number}")) });
         cluster.observe(&format!("big{number}"), Condition::Running(None));
         cluster.world.pass(300);
         assert!((1..=4).contains(&cluster.start_due().len()));
@@ -165,13 +165,13 @@ fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_awa
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.settle_copies();
     assert_eq!(cluster.replicas_of("pbx").len(), 2);
-    cluster.grant(set_option(cluster.pbx, VpsOption::CopyEvery(ReplicationInterval::Off)));
+    cluster.grant(set_option(cluster.pbx, ServerOption::CopyEvery(ReplicationInterval::Off)));
     cluster.settle_copies();
     let purposes = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.purpose));
     assert_eq!(purposes, [SnapshotPurpose::Replica("geo".to_owned())]);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
-    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
+    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Manual)));
     assert_eq!(cluster.failover("pbx"), None);
 }
 
@@ -182,9 +182,9 @@ fn an_upgrade_gives_back_what_a_job_had_displaced_but_keeps_the_choice_of_a_forc
         cluster.grant(replication(geo(1), true, mode, None));
         cluster.run("geo");
         cluster.choose_safe_defaults();
-        assert_eq!(cluster.vps("pbx").safety.copies, None);
+        assert_eq!(cluster.server("pbx").safety.copies, None);
         cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
-        assert!(cluster.vps("pbx").safety.copies.is_some());
+        assert!(cluster.server("pbx").safety.copies.is_some());
         cluster.lose(ONE);
         assert_eq!(cluster.failover("pbx"), expected, "{mode:?}");
     }

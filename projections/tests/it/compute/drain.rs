@@ -6,7 +6,7 @@ use super::*;
 impl Cluster {
     /// How far each server of the first host's drain is.
     fn progress(&self) -> Vec<String> {
-        let line = |(vps, state): (&Vps, DrainState<'_>)| {
+        let line = |(server, state): (&Server, DrainState<'_>)| {
             let state = match state {
                 DrainState::Queued => "queued",
                 DrainState::NoRoom => "no room",
@@ -15,7 +15,7 @@ impl Cluster {
                 DrainState::Failed(_) => "failed",
                 DrainState::Done => "done",
             };
-            format!("{} {state}", vps.profile.name)
+            format!("{} {state}", server.profile.name)
         };
         self.state().drain_progress(ONE).into_iter().map(line).collect()
     }
@@ -42,7 +42,7 @@ impl Cluster {
 fn four_moves_copy_at_once_by_priority_and_one_that_waits_for_a_call_holds_up_no_other() {
     let mut cluster = Cluster::new();
     let last = ["a", "b", "c", "d", "z"].map(|name| cluster.create(new(name)))[4];
-    cluster.grant(set_option(last, VpsOption::Priority(1)));
+    cluster.grant(set_option(last, ServerOption::Priority(1)));
     cluster.grant(ComputeCommand::Drain(ONE, 600));
     assert!(cluster.state().may_be_due(cluster.world.now));
     let first = cluster.start_due().remove(0);
@@ -69,8 +69,8 @@ fn a_server_goes_where_its_points_are_and_else_to_the_most_free_memory() {
     cluster.measure(THREE, 64, 50);
     cluster.grant(ComputeCommand::Drain(ONE, 600));
     cluster.finish_moves();
-    assert_eq!(["pbx", "uncopied"].map(|name| cluster.vps(name).place.host), [TWO, THREE]);
-    let copied_to = cluster.state().replicas(cluster.vps("pbx")).map(|point| point.place.host);
+    assert_eq!(["pbx", "uncopied"].map(|name| cluster.server(name).place.host), [TWO, THREE]);
+    let copied_to = cluster.state().replicas(cluster.server("pbx")).map(|point| point.place.host);
     assert_eq!(Vec::from_iter(copied_to), [THREE], "the drained host gets no copy");
 }
 
@@ -78,11 +78,11 @@ fn a_server_goes_where_its_points_are_and_else_to_the_most_free_memory() {
 fn a_drained_host_takes_no_server_until_it_is_undrained() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
-    let there = || create(NewVps { host: Some(ONE), ..new("there") });
+    let there = || create(NewServer { host: Some(ONE), ..new("there") });
     cluster.refuse(there(), "host_draining", "palisade host undrain host1");
     cluster.refuse(ComputeCommand::Move(cluster.pbx, None), "host_draining", "host1");
     cluster.create(new("anywhere"));
-    assert_ne!(cluster.vps("anywhere").place.host, ONE);
+    assert_ne!(cluster.server("anywhere").place.host, ONE);
     cluster.grant(ComputeCommand::Undrain(ONE, 600));
     cluster.grant(there());
 }
@@ -112,7 +112,7 @@ fn a_server_that_fits_nowhere_stays_until_there_is_room() {
     assert!(!cluster.state().may_be_due(cluster.world.now));
     cluster.measure(THREE, 32, 50);
     cluster.finish_moves();
-    assert_eq!(cluster.vps("big").place.host, THREE);
+    assert_eq!(cluster.server("big").place.host, THREE);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn an_undrain_cancels_the_moves_that_have_stopped_nothing() {
     let mut cluster = Cluster::draining();
     cluster.grant(ComputeCommand::Undrain(ONE, 600));
     assert!(matches!(cluster.job().end, Some((_, JobOutcome::Cancelled(_)))));
-    assert_eq!((cluster.due(), cluster.vps("pbx").place.host), (vec![], ONE));
+    assert_eq!((cluster.due(), cluster.server("pbx").place.host), (vec![], ONE));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn a_server_that_was_stopped_for_its_move_before_the_undrain_comes_back_too() {
     cluster.grant(ComputeCommand::Undrain(ONE, 600));
     assert_eq!(cluster.progress(), ["pbx queued"]);
     cluster.finish_moves();
-    assert_eq!(cluster.vps("pbx").place.host, ONE);
+    assert_eq!(cluster.server("pbx").place.host, ONE);
 }
 
 #[test]
@@ -150,14 +150,14 @@ fn an_undrain_brings_back_all_servers_except_those_that_a_person_has_moved_on() 
     let other = cluster.create(new("other"));
     cluster.grant(ComputeCommand::Drain(ONE, 600));
     cluster.finish_moves();
-    let elsewhere = if cluster.vps("other").place.host == TWO { THREE } else { TWO };
+    let elsewhere = if cluster.server("other").place.host == TWO { THREE } else { TWO };
     cluster.complete(ComputeCommand::Move(other, Some(elsewhere)));
     cluster.grant(ComputeCommand::Undrain(ONE, 600));
     cluster.due();
     cluster.work_until(Some(Step::AwaitIdle));
     assert_eq!(cluster.progress(), ["pbx waiting"]);
     cluster.finish_moves();
-    assert_eq!(["pbx", "other"].map(|name| cluster.vps(name).place.host), [ONE, elsewhere]);
+    assert_eq!(["pbx", "other"].map(|name| cluster.server(name).place.host), [ONE, elsewhere]);
     assert_eq!(cluster.grant(ComputeCommand::Undrain(ONE, 600)), []);
 }
 
@@ -165,11 +165,11 @@ fn an_undrain_brings_back_all_servers_except_those_that_a_person_has_moved_on() 
 fn a_server_returns_although_a_second_drain_has_moved_it_on() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
-    cluster.grant(ComputeCommand::Drain(cluster.vps("pbx").place.host, 600));
+    cluster.grant(ComputeCommand::Drain(cluster.server("pbx").place.host, 600));
     cluster.finish_moves();
     cluster.grant(ComputeCommand::Undrain(ONE, 600));
     cluster.finish_moves();
-    assert_eq!(cluster.vps("pbx").place.host, ONE);
+    assert_eq!(cluster.server("pbx").place.host, ONE);
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn tell(cluster: &mut Cluster, command: CertificateCommand) {
 }
 
 /// A cluster whose server "phones" has the certificate "first", for a name of the provider.
-fn certified(engine: EngineKind) -> (Cluster, VpsId) {
+fn certified(engine: EngineKind) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     let mut capabilities = capabilities();
     capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
@@ -22,18 +22,18 @@ fn certified(engine: EngineKind) -> (Cluster, VpsId) {
         cluster.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
     }
     let source = Source::Image("/srv/pbx.ova".to_owned());
-    let vps = cluster.create(match engine {
+    let server = cluster.create(match engine {
         EngineKind::Lxc => new("phones"),
-        EngineKind::Qemu => NewVps { engine: Some(engine), may_emulate: true, source, ..new("phones") },
+        EngineKind::Qemu => NewServer { engine: Some(engine), may_emulate: true, source, ..new("phones") },
     });
-    tell(cluster.certify(), CertificateCommand::Add(NAME.to_owned(), Some(vps)));
+    tell(cluster.certify(), CertificateCommand::Add(NAME.to_owned(), Some(server)));
     issue(&mut cluster, "first");
     install(&mut cluster, "first", None);
-    (cluster, vps)
+    (cluster, server)
 }
 
 fn issue(cluster: &mut Cluster, serial: &str) {
-    let subject = cluster.vps("phones").subject();
+    let subject = cluster.server("phones").subject();
     let expires_at = cluster.world.now.after(Duration::from_secs(90 * DAY));
     let issued = CertificateIssued {
         server: Some(subject.clone()),
@@ -54,9 +54,9 @@ fn issue(cluster: &mut Cluster, serial: &str) {
 
 fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
     let installed = CertificateInstalled {
-        subject: cluster.vps("phones").subject(),
+        subject: cluster.server("phones").subject(),
         serial: serial.to_owned(),
-        run: cluster.vps("phones").condition.1,
+        run: cluster.server("phones").condition.1,
         is_in_use: problem.is_none(),
         problem: problem.map(str::to_owned),
     };
@@ -72,17 +72,17 @@ fn days_to_order(cluster: &Cluster) -> u64 {
     (next.since(cluster.world.now).as_secs() + DAY / 2) / DAY
 }
 
-fn give(cluster: &mut Cluster, vps: VpsId, partition: &str) {
-    cluster.grant(ComputeCommand::Partition(partition.to_owned(), PartitionCommand::TakeServer(vps)));
+fn give(cluster: &mut Cluster, server: ServerId, partition: &str) {
+    cluster.grant(ComputeCommand::Partition(partition.to_owned(), PartitionCommand::TakeServer(server)));
 }
 
 #[test]
 fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use() {
-    let (mut cluster, vps) = certified(EngineKind::Lxc);
+    let (mut cluster, server) = certified(EngineKind::Lxc);
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
     assert!(to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
-    give(&mut cluster, vps, "alpha");
+    give(&mut cluster, server, "alpha");
     assert_eq!(days_to_order(&cluster), 0);
     assert_eq!(to_revoke(&cluster), ["first"], "its key is in the snapshots");
     issue(&mut cluster, "third");
@@ -92,7 +92,7 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
     assert_eq!(to_revoke(&cluster), ["first", "second"]);
     assert_eq!(days_to_order(&cluster), 60);
 
-    let subject = cluster.vps("phones").subject();
+    let subject = cluster.server("phones").subject();
     let revoked =
         CertificateRevoked { subject, names: Vec::new(), serial: "first".to_owned(), problem: None };
     tell(&mut cluster, CertificateCommand::Revoked(revoked));
@@ -101,10 +101,10 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
 
 #[test]
 fn a_name_that_the_new_owner_does_not_get_is_revoked_at_once_also_if_it_was_removed_before() {
-    let (mut cluster, vps) = certified(EngineKind::Lxc);
+    let (mut cluster, server) = certified(EngineKind::Lxc);
     tell(&mut cluster, CertificateCommand::Remove(NAME.to_owned()));
     assert!(to_revoke(&cluster).is_empty());
-    give(&mut cluster, vps, "bravo");
+    give(&mut cluster, server, "bravo");
     assert_eq!(to_revoke(&cluster), ["first"]);
 }
 

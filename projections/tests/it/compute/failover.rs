@@ -10,7 +10,7 @@ use super::*;
 impl Cluster {
     /// The host to which a server would fail over, or why it waits for a person.
     pub(super) fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
-        Some(self.state().failover_of(self.vps(name), self.world.now)?.map(|at| at.host))
+        Some(self.state().failover_of(self.server(name), self.world.now)?.map(|at| at.host))
     }
 
     /// Checks that `pbx` waits for a person, whatever the leader reports.
@@ -36,7 +36,7 @@ fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
     cluster.fail_over();
     assert!(cluster.job().is_failover());
     assert_eq!(cluster.job().source_point(), cluster.points(TWO).pop());
-    assert_eq!((cluster.vps("pbx").place.host, cluster.failover("pbx")), (TWO, None));
+    assert_eq!((cluster.server("pbx").place.host, cluster.failover("pbx")), (TWO, None));
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
 }
@@ -68,7 +68,7 @@ fn a_server_that_fails_over_uses_the_newest_point_of_any_job() {
     cluster.add_second_target(Manual);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(THREE)));
-    assert_eq!(cluster.state().best_recovery(cluster.vps("pbx")).unwrap().host, THREE);
+    assert_eq!(cluster.state().best_recovery(cluster.server("pbx")).unwrap().host, THREE);
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn a_move_by_a_person_clears_the_count_of_failovers() {
         cluster.clean(TWO);
         cluster.finish_runs();
     }
-    assert_eq!(cluster.vps("pbx").place.host, ONE);
+    assert_eq!(cluster.server("pbx").place.host, ONE);
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn a_server_that_waits_for_a_person_gives_up_its_lease_and_its_takeover_must_be_
         cluster.lose(ONE);
         cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
         cluster.complete(cluster.takeover(true));
-        assert_eq!((cluster.vps("pbx").place.host, cluster.vps("pbx").waived_at), (TWO, None));
+        assert_eq!((cluster.server("pbx").place.host, cluster.server("pbx").waived_at), (TWO, None));
     }
 }
 
@@ -197,11 +197,11 @@ fn a_server_that_waits_for_a_person_gives_up_its_lease_and_its_takeover_must_be_
 fn a_server_that_has_given_up_its_lease_fails_over_only_once_it_has_one_again() {
     let mut cluster = Cluster::protected(Manual);
     cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
-    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
+    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
     cluster.lose(ONE);
     cluster.expect_hold(FailoverHold::NoLease);
     cluster.revive(ONE);
-    let waived_at = cluster.vps("pbx").waived_at.unwrap();
+    let waived_at = cluster.server("pbx").waived_at.unwrap();
     cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
@@ -218,7 +218,7 @@ fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
             cluster.forward_pbx(Some("switch"));
         }
         cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
-        assert_eq!(cluster.state().has_lease(cluster.vps("pbx")), !is_tied);
+        assert_eq!(cluster.state().has_lease(cluster.server("pbx")), !is_tied);
         cluster.lose(ONE);
         assert_eq!(cluster.failover("pbx") == Some(Err(FailoverHold::AddressStays)), is_tied);
     }
@@ -244,7 +244,7 @@ fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_
     cluster.expect_hold(FailoverHold::NoLease);
 
     cluster.revive(ONE);
-    let waived_at = cluster.vps("pbx").waived_at.unwrap();
+    let waived_at = cluster.server("pbx").waived_at.unwrap();
     let earlier = waived_at.before(Duration::from_secs(1));
     assert_eq!(cluster.report(ONE, Report::Leased(vec![(cluster.pbx, earlier)])), []);
     cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
@@ -258,7 +258,7 @@ fn a_lease_stays_while_one_target_could_take_the_server_over() {
     cluster.add_second_target(Manual);
     cluster.promise(TWO, Some(LeaseAbsence::ShutDown));
     assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
-    assert!(cluster.state().has_lease(cluster.vps("pbx")));
+    assert!(cluster.state().has_lease(cluster.server("pbx")));
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn bad_failover_settings_are_refused_with_advice() {
     };
     cluster.grant(dataset);
     cluster.refuse(replication(nightly, true, Automatic, None), "invalid_value", "is for replication jobs");
-    cluster.refuse(set_option(cluster.pbx, VpsOption::Priority(1_001)), "invalid_value", "from 0 to 1000");
+    cluster.refuse(set_option(cluster.pbx, ServerOption::Priority(1_001)), "invalid_value", "from 0 to 1000");
 }
 
 #[test]
@@ -292,16 +292,16 @@ fn a_change_by_an_older_command_keeps_the_failover_settings() {
 fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
     for (holder, winner, loser) in [(ONE, TWO, ONE), (THREE, ONE, TWO)] {
         let mut cluster = Cluster::protected(Automatic);
-        let (vps, pool) =
-            (cluster.pbx, cluster.state().replicas(cluster.vps("pbx")).next().unwrap().place.pool.clone());
+        let (server, pool) =
+            (cluster.pbx, cluster.state().replicas(cluster.server("pbx")).next().unwrap().place.pool.clone());
         cluster.lose(ONE);
-        cluster.report(THREE, Report::FailOver(vps));
-        let ran = Report::Fencing(projections::decide::FencingReport::RanAlone { vps, pool, holder });
+        cluster.report(THREE, Report::FailOver(server));
+        let ran = Report::Fencing(projections::decide::FencingReport::RanAlone { server, pool, holder });
         assert_ne!(cluster.report(TWO, ran.clone()), []);
         let left =
             cluster.state().leftovers().filter(|(own, _)| !matches!(own.remains, LeftoverKind::Snapshot(_)));
         let left = Vec::from_iter(left.map(|(own, _)| (own.place.host, own.remains.kept_as().is_some())));
-        assert_eq!((cluster.vps("pbx").place.host, left), (winner, vec![(loser, true)]));
+        assert_eq!((cluster.server("pbx").place.host, left), (winner, vec![(loser, true)]));
         assert_eq!(cluster.report(TWO, ran), []);
     }
 }

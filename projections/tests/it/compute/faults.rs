@@ -65,7 +65,7 @@ fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
     cluster.note_fault(ONE, HostFault::Stalled, true);
     assert_eq!(cluster.failovers(), []);
     cluster.world.pass(21);
-    assert_eq!(off_network(cluster.state(), cluster.vps("pbx"), None), Some(OffNetwork::LeaseEnded));
+    assert_eq!(off_network(cluster.state(), cluster.server("pbx"), None), Some(OffNetwork::LeaseEnded));
     assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
@@ -79,7 +79,7 @@ fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
     cluster.observe("pbx", Condition::Running(None));
     cluster.world.pass(30 * 86_400);
     cluster.note_fault(ONE, uplink(), true);
-    assert_eq!(off_network(cluster.state(), cluster.vps("pbx"), None), Some(OffNetwork::UplinkDown));
+    assert_eq!(off_network(cluster.state(), cluster.server("pbx"), None), Some(OffNetwork::UplinkDown));
     assert_eq!(cluster.failovers(), [], "other hosts may yet report the same");
     cluster.world.pass(8);
     assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
@@ -87,7 +87,7 @@ fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
     assert!(matches!(cluster.job().work, JobKind::Move { .. }));
     assert_eq!(cluster.failovers(), []);
     cluster.work_until(None);
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn an_uplink_that_is_back_before_the_stop_keeps_its_server_however_often() {
         cluster.note_fault(ONE, uplink(), false);
         cluster.work_until(None);
         cluster.clean(TWO);
-        assert_eq!(cluster.vps("pbx").place.host, host);
+        assert_eq!(cluster.server("pbx").place.host, host);
     }
 }
 
@@ -141,7 +141,7 @@ fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones
 #[test]
 fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
     let mut cluster = Cluster::protected(Automatic);
-    let pool = HostFault::Pool(cluster.vps("pbx").place.pool.clone());
+    let pool = HostFault::Pool(cluster.server("pbx").place.pool.clone());
     [ONE, TWO].into_iter().for_each(|host| cluster.note_fault(host, pool.clone(), true));
     assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::NoTarget)));
     cluster.note_fault(TWO, pool, false);
@@ -152,7 +152,7 @@ fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
 #[test]
 fn no_server_goes_to_a_host_that_could_not_serve_it() {
     let mut cluster = Cluster::new();
-    let pool = HostFault::Pool(cluster.vps("pbx").place.pool.clone());
+    let pool = HostFault::Pool(cluster.server("pbx").place.pool.clone());
     for (fault, words) in [
         (uplink(), "does not reach the network lan"),
         (HostFault::Stalled, "has stalled"),

@@ -8,7 +8,7 @@ use super::*;
 impl Cluster {
     /// The hosts from whose points `pbx` could be taken over.
     fn targets(&self) -> Vec<HostId> {
-        let mut hosts = Vec::from_iter(self.state().replicas(self.vps("pbx")).map(|point| point.place.host));
+        let mut hosts = Vec::from_iter(self.state().replicas(self.server("pbx")).map(|point| point.place.host));
         hosts.sort();
         hosts.dedup();
         hosts
@@ -105,7 +105,7 @@ fn a_server_fails_over_again_to_the_host_that_stands_in() {
     cluster.finish_runs();
     cluster.fail_over();
     cluster.finish_runs();
-    assert_eq!((cluster.vps("pbx").place.host, cluster.targets()), (THREE, vec![TWO, HostId::new(4)]));
+    assert_eq!((cluster.server("pbx").place.host, cluster.targets()), (THREE, vec![TWO, HostId::new(4)]));
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_paused_job_follows_only_when_it_is_run() {
     );
     cluster.run("geo");
     assert_eq!(
-        cluster.state().best_recovery(cluster.vps("pbx")).and_then(|at| at.point).map(|point| point.id),
+        cluster.state().best_recovery(cluster.server("pbx")).and_then(|at| at.point).map(|point| point.id),
         Some(cluster.job().point())
     );
     assert_eq!(cluster.targets(), [ONE]);

@@ -24,8 +24,8 @@ fn a_server_runs_on_while_its_job_waits_and_is_started_again_if_it_crashes() {
     for work in ALL_WORK {
         let mut cluster = Cluster::awaiting(work);
         cluster.clean(ONE);
-        assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Running, "{work:?}");
-        let running = Running { vps: cluster.pbx, mac: None, is_impaired: false };
+        assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Running, "{work:?}");
+        let running = Running { server: cluster.pbx, mac: None, is_impaired: false };
         let actions =
             Vec::from_iter(cluster.planned(ONE, &[running]).into_iter().map(|planned| planned.action));
         assert_eq!(actions, [Action::AwaitIdle(cluster.pbx)], "{work:?}");
@@ -37,19 +37,19 @@ fn a_server_runs_on_while_its_job_waits_and_is_started_again_if_it_crashes() {
 fn a_move_copies_ahead_and_stops_the_server_right_after_the_wait() {
     let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
     assert_eq!(cluster.job().transfers().count(), 2);
-    let epoch = cluster.vps("pbx").epoch;
+    let epoch = cluster.server("pbx").epoch;
     cluster.answer(Ok(Output::Done));
-    assert_eq!((cluster.job().step(), cluster.vps("pbx").epoch), (Some(Step::Stop), epoch.next()));
+    assert_eq!((cluster.job().step(), cluster.server("pbx").epoch), (Some(Step::Stop), epoch.next()));
     cluster.work_until(None);
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
 }
 
 #[test]
 fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_on() {
     let mut cluster = Cluster::awaiting(IdleWork::Stop(Some(5)));
-    assert!(cluster.vps("pbx").is_on);
+    assert!(cluster.server("pbx").is_on);
     cluster.answer(Ok(Output::Done));
-    assert_eq!((cluster.vps("pbx").is_on, cluster.vps("pbx").stop_grace), (false, 5));
+    assert_eq!((cluster.server("pbx").is_on, cluster.server("pbx").stop_grace), (false, 5));
 
     let mut cluster = Cluster::awaiting(IdleWork::Restart);
     cluster.answer(Ok(Output::Done));
@@ -60,7 +60,7 @@ fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_
         "is stopping the server already",
     );
     cluster.work_until(None);
-    assert!(cluster.vps("pbx").is_on);
+    assert!(cluster.server("pbx").is_on);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_cancelled_wait_leaves_the_server_as_it_was() {
         cluster.grant(ComputeCommand::Cancel(cluster.job().id));
         cluster.world.pass(601);
         assert_eq!(cluster.due(), [], "{work:?}");
-        assert!(cluster.vps("pbx").is_on && cluster.vps("pbx").place.host == ONE, "{work:?}");
+        assert!(cluster.server("pbx").is_on && cluster.server("pbx").place.host == ONE, "{work:?}");
     }
 }
 
@@ -94,7 +94,7 @@ fn a_server_that_does_not_run_is_not_waited_for() {
 
     let mut cluster = Cluster::new();
     let events = cluster.grant(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Stop(None), 600));
-    assert_eq!(Vec::from_iter(events.iter().map(Event::kind)), [Kind::VpsPowerSet]);
+    assert_eq!(Vec::from_iter(events.iter().map(Event::kind)), [Kind::ServerPowerSet]);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_wait_does_not_hold_up_a_failover() {
         cluster.wait_for_idle(work);
         cluster.fail_over();
         assert_eq!(
-            (cluster.vps("pbx").place.host, cluster.state().open_jobs().count()),
+            (cluster.server("pbx").place.host, cluster.state().open_jobs().count()),
             (TWO, 0),
             "{work:?}"
         );
@@ -149,7 +149,7 @@ fn a_move_that_waits_does_not_hold_up_the_copies_of_other_servers() {
 
 #[test]
 fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was_declined() {
-    let declined = vec![VpsOption::RestartWhenSilent(false)];
+    let declined = vec![ServerOption::RestartWhenSilent(false)];
     for (template, options, restarts) in
         [("asterisk", Vec::new(), true), ("asterisk", declined, false), ("busybox", Vec::new(), false)]
     {
@@ -157,10 +157,10 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
         let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
         cluster.report(ONE, Report::Capabilities(Some(offer), 20));
-        let new = NewVps::named("hung", Source::Template(template.to_owned()));
+        let new = NewServer::named("hung", Source::Template(template.to_owned()));
         cluster.complete(ComputeCommand::Create(new, options, None));
         cluster.observe("hung", Condition::Running(None));
-        let silent = Report::Silent(cluster.vps("hung").id, cluster.vps("hung").condition.1);
+        let silent = Report::Silent(cluster.server("hung").id, cluster.server("hung").condition.1);
         assert_eq!(!cluster.report(ONE, silent).is_empty(), restarts, "{template}");
     }
 }
@@ -176,5 +176,5 @@ fn a_move_at_once_replaces_one_that_waits_and_a_second_waiting_one_is_refused() 
     assert!(waiting.epoch < task.epoch && !task.steps().contains(&Step::AwaitIdle));
     cluster.clean(TWO);
     cluster.work_on(task.id, None);
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
 }

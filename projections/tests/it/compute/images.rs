@@ -11,7 +11,7 @@ fn add(name: &str, source: &str) -> ComputeCommand {
 
 fn with_key(name: &str, image: ImageId, host: HostId) -> ComputeCommand {
     let sealed = Sealed { key: SecretId::new([9; 16]), bytes: vec![1] };
-    let new = NewVps { host: Some(host), ..NewVps::named(name, Source::Added(image)) };
+    let new = NewServer { host: Some(host), ..NewServer::named(name, Source::Added(image)) };
     ComputeCommand::create(new, Vec::new(), Some(SealedSetup { sealed, has_ssh_key: true }))
 }
 
@@ -33,7 +33,7 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     let mut cluster = Cluster::new();
     let image = cluster.add_image("pbx");
     cluster.refuse(add("pbx", "/other"), "already_exists", "image");
-    cluster.refuse(create(NewVps::named("a", Source::Added(image))), "invalid_value", "--ssh-key");
+    cluster.refuse(create(NewServer::named("a", Source::Added(image))), "invalid_value", "--ssh-key");
     cluster.grant(with_key("a", image, TWO));
     assert_eq!(cluster.state().secret_keys(), [SecretId::new([9; 16])].into());
     cluster.refuse(ComputeCommand::RemoveImage("pbx".to_owned()), "still_in_use", "tasks at work");
@@ -81,14 +81,14 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     cluster.refuse(change(&[[0; 4]]), "invalid_value", "such as 9.9.9.9");
     cluster.observe("pbx", Condition::Running(None));
     cluster.grant(change(&[[9; 4]]));
-    assert!(cluster.vps("pbx").is_outdated, "a running container gets them at once");
+    assert!(cluster.server("pbx").is_outdated, "a running container gets them at once");
     let zone = |name: &str| {
-        ComputeCommand::Change(cluster.pbx, VpsChange::default(), vec![VpsOption::TimeZone(name.to_owned())])
+        ComputeCommand::Change(cluster.pbx, ServerChange::default(), vec![ServerOption::TimeZone(name.to_owned())])
     };
     let (wrong, right) = (zone("../../etc/shadow"), zone("Europe/Berlin"));
     cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");
     cluster.grant(right);
     let config = cluster.next_start();
     assert_eq!((config.name_servers, config.card.unwrap().has_nat), (vec![[9; 4].into()], true));
-    assert_eq!(VpsOption::time_zone(&config.options).unwrap(), "Europe/Berlin");
+    assert_eq!(ServerOption::time_zone(&config.options).unwrap(), "Europe/Berlin");
 }

@@ -2,11 +2,11 @@
 
 use super::*;
 
-const STRANGER: VpsId = VpsId::new([9; 16]);
+const STRANGER: ServerId = ServerId::new([9; 16]);
 
 /// The settings of `pbx` as another cluster's server, in a network of another name.
 fn incoming_server(cluster: &Cluster, address: &str) -> IncomingServer {
-    let mut spec = VpsSpec { name: "theirs".to_owned(), ..cluster.vps("pbx").profile.clone() };
+    let mut spec = ServerSpec { name: "theirs".to_owned(), ..cluster.server("pbx").profile.clone() };
     spec.nics[0].mac = mac(7);
     spec.nics[0].addresses =
         vec![NicAddress { network: "voice".to_owned(), address: address.parse().unwrap() }];
@@ -40,7 +40,7 @@ fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
     let new = incoming_server(&cluster, "192.0.2.7");
     cluster.refuse(import(new.clone()), "network_missing", "192.0.2.7 in the network voice");
     let isolated = IncomingServer { card: None, ..new };
-    let changes: [fn(&mut VpsSpec); 3] = [
+    let changes: [fn(&mut ServerSpec); 3] = [
         |spec| spec.name = "../etc".to_owned(),
         |spec| spec.memory_bytes = 1,
         |spec| spec.grace_seconds = u32::MAX,
@@ -51,7 +51,7 @@ fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
         assert!(cluster.ask(import(bad)).is_err());
     }
     cluster.complete(import(isolated));
-    assert_eq!(cluster.vps("theirs").profile.nics, []);
+    assert_eq!(cluster.server("theirs").profile.nics, []);
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
     let new = incoming_server(&cluster, "10.1.0.77");
     let adopt = RemoteCommand::AdoptServer(main_pool(TWO), STRANGER, Epoch::new(5), Box::new(new.clone()));
     cluster.ask_remote(adopt.clone()).unwrap();
-    assert_eq!((cluster.vps("theirs").id, cluster.vps("theirs").epoch), (STRANGER, Epoch::new(5)));
+    assert_eq!((cluster.server("theirs").id, cluster.server("theirs").epoch), (STRANGER, Epoch::new(5)));
     assert_eq!(cluster.ask_remote(adopt).unwrap_err().code(), "already_exists");
 
     let labelled = |point| FoundRecoveryPoint { label: Some("before".to_owned()), ..found(9, point, &new.spec) };

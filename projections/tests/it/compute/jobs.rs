@@ -35,10 +35,10 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
         }
         let lapsed = Report::Step { job, step: *due, failures: 0, result: Ok(Output::Lapsed) };
         assert_eq!(cluster.report(TWO, lapsed), []);
-        assert_eq!(cluster.vps("pbx").place.host, if *due == Step::Start { TWO } else { ONE });
+        assert_eq!(cluster.server("pbx").place.host, if *due == Step::Start { TWO } else { ONE });
         cluster.answer(Ok(Output::Done));
     }
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
     cluster.refuse(ComputeCommand::Cancel(job), "cannot_cancel", "has completed already");
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
@@ -73,7 +73,7 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     let [Action::Request(EngineRequest::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
     assert!(start.epoch < stop.epoch);
     cluster.grant(ComputeCommand::Cancel(cluster.job().id));
-    assert!(stop.epoch < cluster.vps("pbx").epoch);
+    assert!(stop.epoch < cluster.server("pbx").epoch);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
     cluster.grant(ComputeCommand::Change(
         cluster.pbx,
-        VpsChange { grace_seconds: Some(5), ..VpsChange::default() },
+        ServerChange { grace_seconds: Some(5), ..ServerChange::default() },
         Vec::new(),
     ));
     cluster.take_over(true);
@@ -128,12 +128,12 @@ fn a_takeover_starts_a_stopped_server_without_waiting() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
-    let (vps, generation) = (cluster.pbx, cluster.vps("pbx").generation);
-    cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Stopped(None) });
+    let (server, generation) = (cluster.pbx, cluster.server("pbx").generation);
+    cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Stopped(None) });
     cluster.take_over(false);
     assert!(cluster.planned(TWO, &[])[0].after.is_zero());
     cluster.work_until(None);
-    assert!(cluster.vps("pbx").is_on && cluster.vps("pbx").place.host == TWO);
+    assert!(cluster.server("pbx").is_on && cluster.server("pbx").place.host == TWO);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_removed_host_gets_no_server() {
     cluster.order(CommandBody::RemoveHost { host: TWO });
     assert_eq!(cluster.answer(Ok(Output::Done)), []);
     cluster.due();
-    assert_eq!((cluster.failure(), cluster.vps("pbx").place.host), (Some(ProblemCode::HostInactive), ONE));
+    assert_eq!((cluster.failure(), cluster.server("pbx").place.host), (Some(ProblemCode::HostInactive), ONE));
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_start_that_fails_again_is_written_down_once() {
     let failed = |text| Condition::Failed(Problem::new(ProblemCode::EngineFailed, text));
     assert_eq!(cluster.observe("pbx", failed("process 7 ended")).len(), 1);
     assert_eq!(cluster.observe("pbx", failed("process 8 ended")), []);
-    assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Failed);
+    assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Failed);
     cluster.grant(ComputeCommand::Start(cluster.pbx));
     assert_eq!(cluster.observe("pbx", failed("process 9 ended")).len(), 1);
 }

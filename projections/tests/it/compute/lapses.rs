@@ -69,8 +69,8 @@ fn a_leader_never_takes_itself_for_silent() {
 fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     let mut cluster = Cluster::protected(Automatic);
     let [alpha, urgent, zulu] = ["alpha", "urgent", "zulu"].map(|name| cluster.create(new(name)));
-    cluster.grant(set_option(urgent, VpsOption::Priority(900)));
-    cluster.grant(set_option(zulu, VpsOption::Priority(5)));
+    cluster.grant(set_option(urgent, ServerOption::Priority(900)));
+    cluster.grant(set_option(zulu, ServerOption::Priority(5)));
     cluster.run("geo");
     cluster.lose(ONE);
     let reports = cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT);
@@ -103,7 +103,7 @@ fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
     cluster.take_over(false);
     assert_eq!(cluster.planned(TWO, &[])[0].after, wait);
     let stopped_at = cluster.state().leases_of(ONE).since;
-    assert_eq!(cluster.state().lease_end(cluster.vps("pbx")), Some(stopped_at.after(wait)));
+    assert_eq!(cluster.state().lease_end(cluster.server("pbx")), Some(stopped_at.after(wait)));
 }
 
 #[test]

@@ -6,13 +6,13 @@ use projections::readiness::GapKind;
 use super::*;
 
 /// A cluster whose hosts also have a pool of qcow2, and its running machine `vm` on the first.
-fn with_machine() -> (Cluster, VpsId) {
+fn with_machine() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     [ONE, TWO, THREE].into_iter().for_each(|host| report_kvm(&mut cluster, host, capabilities().virtualization));
-    let vps = cluster.create(machine("vm", "/srv/disk.qcow2"));
-    let generation = cluster.vps("vm").generation;
-    cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Running(None) });
-    (cluster, vps)
+    let server = cluster.create(machine("vm", "/srv/disk.qcow2"));
+    let generation = cluster.server("vm").generation;
+    cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Running(None) });
+    (cluster, server)
 }
 
 fn report_kvm(cluster: &mut Cluster, host: HostId, virtualization: Virtualization) {
@@ -21,16 +21,16 @@ fn report_kvm(cluster: &mut Cluster, host: HostId, virtualization: Virtualizatio
     cluster.report(host, Report::Capabilities(Some(capabilities), 20));
 }
 
-fn machine(name: &str, path: &str) -> NewVps {
-    let new = NewVps::named(name, Source::Image(path.to_owned()));
-    NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, host: Some(ONE), ..new }
+fn machine(name: &str, path: &str) -> NewServer {
+    let new = NewServer::named(name, Source::Image(path.to_owned()));
+    NewServer { engine: Some(EngineKind::Qemu), may_emulate: true, host: Some(ONE), ..new }
 }
 
-fn migrating() -> (Cluster, VpsId) {
-    let (mut cluster, vps) = with_machine();
-    cluster.grant(ComputeCommand::MoveLive(vps, TWO));
+fn migrating() -> (Cluster, ServerId) {
+    let (mut cluster, server) = with_machine();
+    cluster.grant(ComputeCommand::MoveLive(server, TWO));
     cluster.work_until(Some(Step::Migrate));
-    (cluster, vps)
+    (cluster, server)
 }
 
 fn misfit() -> Result<Output, Problem> {
@@ -40,18 +40,18 @@ fn misfit() -> Result<Output, Problem> {
 #[test]
 fn an_iso_needs_a_machine_and_a_disk() {
     let (mut cluster, _) = with_machine();
-    let (new, disk) = (machine("new", "/srv/pbx.ISO"), vec![VpsOption::Disk(1 << 30)]);
+    let (new, disk) = (machine("new", "/srv/pbx.ISO"), vec![ServerOption::Disk(1 << 30)]);
     cluster.refuse(create(new.clone()), "invalid_value", "--disk 20G");
-    let container = ComputeCommand::Create(NewVps { engine: None, ..new.clone() }, disk.clone(), None);
+    let container = ComputeCommand::Create(NewServer { engine: None, ..new.clone() }, disk.clone(), None);
     cluster.refuse(container, "invalid_value", "--engine qemu");
     cluster.grant(ComputeCommand::Create(new, disk, None));
-    assert_eq!(VpsOption::iso(&cluster.vps("new").profile.options).unwrap(), "/srv/pbx.ISO");
+    assert_eq!(ServerOption::iso(&cluster.server("new").profile.options).unwrap(), "/srv/pbx.ISO");
 }
 
 #[test]
 fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() {
-    let (mut cluster, vps) = with_machine();
-    let [v2, v3] = [CpuModel::V2, CpuModel::V3].map(|model| set_option(vps, VpsOption::CpuModel(model)));
+    let (mut cluster, server) = with_machine();
+    let [v2, v3] = [CpuModel::V2, CpuModel::V3].map(|model| set_option(server, ServerOption::CpuModel(model)));
     report_kvm(&mut cluster, ONE, Virtualization::ActiveUpTo(CpuModel::V2));
     cluster.refuse(v3.clone(), "host_not_ready", "use --cpu-model x86-64-v2");
     report_kvm(&mut cluster, ONE, Virtualization::Active);
@@ -61,7 +61,7 @@ fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() 
     for host in [TWO, THREE] {
         report_kvm(&mut cluster, host, Virtualization::ActiveUpTo(CpuModel::V2));
     }
-    cluster.refuse(ComputeCommand::MoveLive(vps, TWO), "host_not_ready", "lacks features of x86-64-v3");
+    cluster.refuse(ComputeCommand::MoveLive(server, TWO), "host_not_ready", "lacks features of x86-64-v3");
     cluster.expect_gap(GapKind::StandbyUnfit, "server set vm --cpu-model x86-64-v2");
     cluster.grant(v2);
     assert_eq!(cluster.gaps(), []);
@@ -69,9 +69,9 @@ fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() 
 
 #[test]
 fn what_cannot_move_live_is_refused_with_the_way_that_works() {
-    let (mut cluster, vps) = with_machine();
+    let (mut cluster, server) = with_machine();
     cluster.refuse(ComputeCommand::MoveLive(cluster.pbx, TWO), "cannot_move_live", "is a container");
-    cluster.grant(ComputeCommand::MoveLive(vps, TWO));
+    cluster.grant(ComputeCommand::MoveLive(server, TWO));
     cluster.work_until(Some(Step::CheckHardware));
     cluster.answer(misfit());
     let Some((_, JobOutcome::Failed(problem))) = cluster.job().end else { panic!("it goes on") };
@@ -80,21 +80,21 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
 
 #[test]
 fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
-    let (mut cluster, vps) = with_machine();
+    let (mut cluster, server) = with_machine();
     cluster.grant(ComputeCommand::Drain(ONE, 600));
-    let job = cluster.start_due().into_iter().find(|job| job.vps() == Some(vps)).unwrap().id;
+    let job = cluster.start_due().into_iter().find(|job| job.server() == Some(server)).unwrap().id;
     cluster.work_on(job, Some(Step::CheckHardware));
     cluster.answer_for(job, misfit());
     cluster.work_on(job, Some(Step::AwaitIdle));
     assert!(cluster.state().job(job).unwrap().awaits_idle());
     cluster.work_on(job, None);
-    assert_ne!(cluster.vps("vm").place.host, ONE);
+    assert_ne!(cluster.server("vm").place.host, ONE);
 }
 
 #[test]
 fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_not_fit() {
-    let (mut cluster, vps) = with_machine();
-    cluster.grant(ComputeCommand::WhenIdle(vps, IdleWork::Move(Some(TWO)), 600));
+    let (mut cluster, server) = with_machine();
+    cluster.grant(ComputeCommand::WhenIdle(server, IdleWork::Move(Some(TWO)), 600));
     assert!(cluster.job().is_live());
     cluster.work_until(Some(Step::CheckHardware));
     cluster.answer(misfit());
@@ -111,16 +111,16 @@ fn a_cancelled_move_ends_as_its_target_says() {
         assert_eq!(cluster.job().step(), Some(Step::CheckArrival));
         cluster.answer(Ok(answer));
         cluster.work_until(None);
-        assert_eq!((cluster.vps("vm").place.host, cluster.job().end.unwrap().1.name()), (host, outcome));
+        assert_eq!((cluster.server("vm").place.host, cluster.job().end.unwrap().1.name()), (host, outcome));
     }
 }
 
 #[test]
 fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_source() {
     let arrived = || {
-        let (mut cluster, vps) = with_machine();
-        cluster.report(ONE, Report::SipAnswered(vps, 5060));
-        cluster.grant(ComputeCommand::MoveLive(vps, TWO));
+        let (mut cluster, server) = with_machine();
+        cluster.report(ONE, Report::SipAnswered(server, 5060));
+        cluster.grant(ComputeCommand::MoveLive(server, TWO));
         cluster.work_until(Some(Step::CheckService));
         cluster.answer(Ok(Output::Reached));
         cluster.answer(Ok(Output::Arrived(30)));
@@ -130,23 +130,23 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
     };
     let mut reached = arrived();
     reached.answer(Ok(Output::Done));
-    assert_eq!((reached.vps("vm").place.host, reached.job().end.unwrap().1.name()), (TWO, "completed"));
+    assert_eq!((reached.server("vm").place.host, reached.job().end.unwrap().1.name()), (TWO, "completed"));
 
     let mut cluster = arrived();
     cluster.answer(Err(Problem::new(ProblemCode::EngineFailed, "its gateway does not answer it")));
     assert_eq!(cluster.job().step(), Some(Step::StopAtTarget));
-    assert_eq!(cluster.vps("vm").place.host, TWO, "it must not run twice");
+    assert_eq!(cluster.server("vm").place.host, TWO, "it must not run twice");
     cluster.answer(Ok(Output::Done));
     assert!(cluster.why_failed().starts_with("vm is not reached on host2, so it goes on at host1"));
-    assert_eq!(cluster.vps("vm").place.host, ONE);
-    assert!(cluster.job().epoch < cluster.vps("vm").epoch, "only a later epoch continues the machine");
+    assert_eq!(cluster.server("vm").place.host, ONE);
+    assert!(cluster.job().epoch < cluster.server("vm").epoch, "only a later epoch continues the machine");
     let left = Vec::from_iter(cluster.state().leftovers().map(|(left, _)| (left.place.host, left.remains)));
     assert!(matches!(left[..], [(TWO, LeftoverKind::Diverged(..))]), "{left:?}");
 }
 
 #[test]
 fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
-    let (mut cluster, vps) = migrating();
+    let (mut cluster, server) = migrating();
     cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone")));
     assert_eq!(cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone"))), []);
     let planned = planned_actions(cluster.state(), THREE, Some(&[])).remove(0);
@@ -154,8 +154,8 @@ fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
     assert!(20 < planned.after.as_secs());
     cluster.report(THREE, lapsed);
     let left = Vec::from_iter(
-        cluster.state().leftovers().map(|(left, _)| (left.vps, left.place.host, left.remains)),
+        cluster.state().leftovers().map(|(left, _)| (left.server, left.place.host, left.remains)),
     );
-    assert!(matches!(left[..], [(id, TWO, LeftoverKind::Diverged(..))] if id == vps), "{left:?}");
-    assert_eq!(cluster.vps("vm").place.host, ONE);
+    assert!(matches!(left[..], [(id, TWO, LeftoverKind::Diverged(..))] if id == server), "{left:?}");
+    assert_eq!(cluster.server("vm").place.host, ONE);
 }

@@ -56,7 +56,7 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
 fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     let mut cluster = Cluster::new();
     cluster.move_until(Step::Start);
-    assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
+    assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
     cluster.refuse(ComputeCommand::Cancel(cluster.job().id), "cannot_cancel", "to its new host");
     let Action::StartLeased(EngineRequest::Start(start, _)) = cluster.actions(TWO)[0] else { panic!() };
     cluster.answer(trouble(ProblemCode::EngineFailed));
@@ -64,7 +64,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     assert!(start.epoch < stop.epoch, "a start that is still on its way is fenced");
     cluster.answer(Ok(Output::Done));
     assert_eq!(cluster.why_failed(), "pbx does not start on host2, so it goes on at host1: it broke");
-    assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
+    assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
     let sent = [Job::point, Job::second_point, Job::last_point].map(|id| id(&cluster.job()));
     let is_reused =
         |left: &Leftover| matches!(left.remains, LeftoverKind::Diverged(_, id) if sent.contains(&id));
@@ -91,14 +91,14 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
     for before in [Output::Reached, Output::TestBooted(true)] {
         let mut cluster = started_after(before);
         assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.job().id));
-        assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
+        assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
         cluster.answer(trouble(ProblemCode::EngineFailed));
         assert!(matches!(cluster.actions(TWO)[0], Action::Request(EngineRequest::Stop(..), _)));
         let is_start = |action: &Action| matches!(action, Action::StartLeased(_));
         assert!(!cluster.actions(ONE).iter().any(is_start), "it must not run twice");
         cluster.answer(Ok(Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 })));
         assert_eq!(cluster.why_failed(), "pbx is not reached on host2, so it goes on at host1: it broke");
-        assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
+        assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
         assert!(matches!(cluster.actions(ONE)[0], Action::StartLeased(EngineRequest::Start(..))));
     }
 }
@@ -123,7 +123,7 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
 
     for cluster in [reached, never_reached, switched_off, without_source] {
         assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
-        let pbx = cluster.vps("pbx");
+        let pbx = cluster.server("pbx");
         assert_eq!((pbx.place.host, pbx.former_place.as_ref().map(|place| place.host)), (TWO, Some(ONE)));
     }
 }
@@ -150,7 +150,7 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
         let mut cluster = Cluster::new();
         cluster.move_until(Step::Start);
         doubt(&mut cluster);
-        assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![(ONE, true)]));
+        assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![(ONE, true)]));
     }
 }
 
@@ -172,7 +172,7 @@ fn a_move_and_a_takeover_that_an_old_log_has_left_at_work_end_with_their_fixed_s
         cluster.world.carry_out_without(command, Kind::JobPlanned);
         cluster.work_until(None);
         assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
-        (cluster.job().steps().len(), cluster.vps("pbx").place.host)
+        (cluster.job().steps().len(), cluster.server("pbx").place.host)
     };
     assert_eq!(finish(|cluster| ComputeCommand::Move(cluster.pbx, Some(THREE))), (6, THREE));
     assert_eq!(finish(|cluster| cluster.takeover(false)), (2, TWO));

@@ -8,15 +8,15 @@ use projections::plan::isolation::{ClusterPorts, isolation};
 use super::*;
 
 /// A cluster with the customers `acme` and `bravo`, and acme's server `a` on the shared network.
-fn with_customers() -> (Cluster, VpsId) {
+fn with_customers() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     ["acme", "bravo"].into_iter().for_each(|name| cluster.add_partition(name));
-    let vps = cluster.create(new_in("acme", "a"));
-    (cluster, vps)
+    let server = cluster.create(new_in("acme", "a"));
+    (cluster, server)
 }
 
 fn own_network(name: &str, range: &str, partition: &str) -> ComputeCommand {
-    ComputeCommand::add_plain_network(VpsNetwork {
+    ComputeCommand::add_plain_network(ServerNetwork {
         bridge: format!("br-{name}"),
         ..network(name, range, partition)
     })
@@ -26,15 +26,15 @@ fn set_policy(name: &str, change: PolicyChange) -> ComputeCommand {
     ComputeCommand::ChangeNetwork(name.to_owned(), NetworkChange::default(), change)
 }
 
-fn allow(address: &str) -> VpsOption {
-    VpsOption::AllowedAddresses(AllowedAddresses(vec![address.parse().unwrap()]))
+fn allow(address: &str) -> ServerOption {
+    ServerOption::AllowedAddresses(AllowedAddresses(vec![address.parse().unwrap()]))
 }
 
 fn address(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
 
-fn clone_with(original: VpsId, card: NicRequest) -> ComputeCommand {
+fn clone_with(original: ServerId, card: NicRequest) -> ComputeCommand {
     ComputeCommand::Clone(NewClone {
         with_trunks: false,
         original,
@@ -49,43 +49,43 @@ fn clone_with(original: VpsId, card: NicRequest) -> ComputeCommand {
 #[test]
 fn a_new_server_is_filtered_unless_it_is_only_to_be_observed() {
     let mut cluster = Cluster::new();
-    let observe = vec![VpsOption::AddressFilter(AddressFilter::Observe)];
+    let observe = vec![ServerOption::AddressFilter(AddressFilter::Observe)];
     cluster.complete(ComputeCommand::create(new("asked"), observe, None));
-    let filters = ["pbx", "asked"].map(|name| cluster.vps(name).profile.address_filter());
+    let filters = ["pbx", "asked"].map(|name| cluster.server(name).profile.address_filter());
     assert_eq!(filters, [AddressFilter::On, AddressFilter::Observe]);
 }
 
 #[test]
 fn a_customer_can_tighten_the_limits_and_the_filter_but_not_loosen_them() {
-    let (mut cluster, vps) = with_customers();
-    cluster.grant(set_option(vps, VpsOption::Bandwidth(100)));
+    let (mut cluster, server) = with_customers();
+    cluster.grant(set_option(server, ServerOption::Bandwidth(100)));
     cluster.grant(own_network("own", "10.2.0.0/24", "acme"));
     cluster.act_as("partition-admin", &["acme"]);
     let looser = [
-        VpsOption::AddressFilter(AddressFilter::Off),
-        VpsOption::AddressFilter(AddressFilter::Observe),
-        VpsOption::Processes(DEFAULT_PROCESSES + 1),
-        VpsOption::Swap(Swap(Some(1 << 30))),
-        VpsOption::Bandwidth(101),
-        VpsOption::Bandwidth(0),
+        ServerOption::AddressFilter(AddressFilter::Off),
+        ServerOption::AddressFilter(AddressFilter::Observe),
+        ServerOption::Processes(DEFAULT_PROCESSES + 1),
+        ServerOption::Swap(Swap(Some(1 << 30))),
+        ServerOption::Bandwidth(101),
+        ServerOption::Bandwidth(0),
         allow("10.1.0.77"),
         allow("00:00:5e:00:01:07"),
     ];
     for option in looser {
-        cluster.refuse(set_option(vps, option), "forbidden", "only the provider can loosen it");
+        cluster.refuse(set_option(server, option), "forbidden", "only the provider can loosen it");
     }
-    for option in [VpsOption::Processes(100), VpsOption::Bandwidth(10), VpsOption::Io(5), allow("10.2.0.77")]
+    for option in [ServerOption::Processes(100), ServerOption::Bandwidth(10), ServerOption::Io(5), allow("10.2.0.77")]
     {
-        cluster.grant(set_option(vps, option));
+        cluster.grant(set_option(server, option));
     }
 }
 
 #[test]
 fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
     let mut cluster = Cluster::new();
-    let limits = [VpsOption::Disk(1 << 30), VpsOption::Processes(99), VpsOption::Io(5), allow("10.1.0.77")];
-    cluster.grant(ComputeCommand::Change(cluster.pbx, VpsChange::default(), limits.to_vec()));
-    let options = cluster.vps("pbx").profile.options.clone();
+    let limits = [ServerOption::Disk(1 << 30), ServerOption::Processes(99), ServerOption::Io(5), allow("10.1.0.77")];
+    cluster.grant(ComputeCommand::Change(cluster.pbx, ServerChange::default(), limits.to_vec()));
+    let options = cluster.server("pbx").profile.options.clone();
     cluster.replicate();
     let point = cluster.state().points_of(cluster.pbx)[0].id;
     cluster.complete(ComputeCommand::Restore {
@@ -96,21 +96,21 @@ fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
     });
     cluster.complete(clone_of(cluster.pbx, "clone"));
     cluster.complete(cluster.takeover(false));
-    cluster.complete(ComputeCommand::Move(cluster.vps("clone").id, Some(THREE)));
+    cluster.complete(ComputeCommand::Move(cluster.server("clone").id, Some(THREE)));
     assert_eq!(options.len(), limits.len() + 1);
-    assert_eq!(cluster.vps("pbx").profile.options, options);
+    assert_eq!(cluster.server("pbx").profile.options, options);
     let unshared = &options[..limits.len()];
-    assert_eq!(cluster.vps("restored").profile.options, unshared);
-    assert_eq!(cluster.vps("clone").profile.options, [unshared, &[VpsOption::Trunks(Trunks::Off)]].concat());
+    assert_eq!(cluster.server("restored").profile.options, unshared);
+    assert_eq!(cluster.server("clone").profile.options, [unshared, &[ServerOption::Trunks(Trunks::Off)]].concat());
 }
 
 #[test]
 fn a_customer_does_not_get_a_switched_off_filter_back_by_a_restore() {
-    let (mut cluster, vps) = with_customers();
-    cluster.grant(set_option(vps, VpsOption::AddressFilter(AddressFilter::Off)));
+    let (mut cluster, server) = with_customers();
+    cluster.grant(set_option(server, ServerOption::AddressFilter(AddressFilter::Off)));
     cluster.replicate();
-    cluster.grant(set_option(vps, VpsOption::AddressFilter(AddressFilter::On)));
-    let point = cluster.state().points_of(vps)[0].id;
+    cluster.grant(set_option(server, ServerOption::AddressFilter(AddressFilter::On)));
+    let point = cluster.state().points_of(server)[0].id;
     cluster.act_as("partition-admin", &["acme"]);
     cluster.complete(ComputeCommand::Restore {
         with_trunks: false,
@@ -118,14 +118,14 @@ fn a_customer_does_not_get_a_switched_off_filter_back_by_a_restore() {
         name: Some("b".to_owned()),
         card: None,
     });
-    assert_eq!(cluster.vps("b").profile.address_filter(), AddressFilter::On);
+    assert_eq!(cluster.server("b").profile.address_filter(), AddressFilter::On);
 }
 
 #[test]
 fn a_running_server_gets_new_limits_at_once() {
     let mut cluster = Cluster::new();
-    let running = [Running { vps: cluster.pbx, mac: None, is_impaired: false }];
-    for change in [set_option(cluster.pbx, VpsOption::Processes(99)), set_memory(cluster.pbx, 1 << 30)] {
+    let running = [Running { server: cluster.pbx, mac: None, is_impaired: false }];
+    for change in [set_option(cluster.pbx, ServerOption::Processes(99)), set_memory(cluster.pbx, 1 << 30)] {
         cluster.observe("pbx", Condition::Running(None));
         cluster.grant(change);
         let planned = cluster.planned(ONE, &running);
@@ -138,23 +138,23 @@ fn a_running_server_gets_new_limits_at_once() {
 
 #[test]
 fn on_a_shared_network_a_customer_chooses_neither_address_nor_mac_address() {
-    let (mut cluster, vps) = with_customers();
+    let (mut cluster, server) = with_customers();
     cluster.grant(own_network("own", "10.2.0.0/24", "acme"));
     cluster.act_as("partition-admin", &["acme"]);
     let wanted = NicRequest { address: Some(address("10.1.0.77")), ..NicRequest::default() };
     let refused = [
-        set_mac(vps, mac(7)),
-        clone_with(vps, wanted.clone()),
-        clone_with(vps, NicRequest { mac: Some(mac(7)), ..NicRequest::default() }),
-        ComputeCommand::AddAddress(vps, wanted.clone()),
-        ComputeCommand::ChangeAddress(vps, cluster.nic("a").addresses[0].address, wanted),
+        set_mac(server, mac(7)),
+        clone_with(server, wanted.clone()),
+        clone_with(server, NicRequest { mac: Some(mac(7)), ..NicRequest::default() }),
+        ComputeCommand::AddAddress(server, wanted.clone()),
+        ComputeCommand::ChangeAddress(server, cluster.nic("a").addresses[0].address, wanted),
     ];
     for command in refused {
         cluster.refuse(command, "forbidden", "lan is shared");
     }
     let own = NicRequest { network: None, address: Some(address("10.2.0.77")), mac: Some(mac(7)) };
-    cluster.grant(ComputeCommand::AddAddress(vps, own));
-    cluster.complete(clone_of(vps, "b"));
+    cluster.grant(ComputeCommand::AddAddress(server, own));
+    cluster.complete(clone_of(server, "b"));
 }
 
 #[test]
@@ -195,20 +195,20 @@ fn each_vlan_of_a_bridge_gets_a_card_of_its_own() {
 
 #[test]
 fn a_customers_network_is_closed_to_others_until_it_is_opened() {
-    let (mut cluster, vps) = with_customers();
+    let (mut cluster, server) = with_customers();
     cluster.grant(own_network("na", "10.2.0.0/24", "acme"));
     cluster.grant(own_network("nb", "10.3.0.0/24", "bravo"));
-    let open = |cluster: &Cluster, vps| {
+    let open = |cluster: &Cluster, server| {
         let planned = isolation(cluster.state(), ONE, ClusterPorts::default());
-        let reach = planned.servers.into_iter().find(|reach| reach.vps == vps).unwrap();
+        let reach = planned.servers.into_iter().find(|reach| reach.server == server).unwrap();
         reach.networks.map(|ranges| Vec::from_iter(ranges.iter().map(ToString::to_string)).join(" "))
     };
-    assert_eq!((open(&cluster, vps).as_deref(), open(&cluster, cluster.pbx)), (Some("10.2.0.0/24"), None));
+    assert_eq!((open(&cluster, server).as_deref(), open(&cluster, cluster.pbx)), (Some("10.2.0.0/24"), None));
     cluster.grant(set_policy(
         "nb",
         PolicyChange { open_to: Some(vec!["acme".to_owned()]), ..Default::default() },
     ));
-    assert_eq!(open(&cluster, vps).as_deref(), Some("10.2.0.0/24 10.3.0.0/24"));
+    assert_eq!(open(&cluster, server).as_deref(), Some("10.2.0.0/24 10.3.0.0/24"));
 }
 
 fn set_reach(typed: &[&str]) -> ComputeCommand {
@@ -222,7 +222,7 @@ fn dropped_packets_are_shown_until_they_are_opened_and_a_range_opens_no_host() {
     let host = Filtered::Host(address("192.168.1.2"), 22);
     let gateway = Filtered::PrivateNetwork(address("192.168.1.5"), 5_060);
     cluster.report(ONE, Report::Filtered(vec![(cluster.pbx, vec![host, gateway])]));
-    let shown = |cluster: &Cluster| Vec::from_iter(cluster.state().filtered_packets(cluster.vps("pbx")));
+    let shown = |cluster: &Cluster| Vec::from_iter(cluster.state().filtered_packets(cluster.server("pbx")));
     assert_eq!(shown(&cluster), [host, gateway]);
     cluster.grant(set_reach(&["192.168.1.0/24", "hosts:23"]));
     assert_eq!(shown(&cluster), [host]);
@@ -241,7 +241,7 @@ fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
     };
     assert_eq!([&[1][..], &[1], &[1, 2], &[3]].map(|lasts| report(&mut cluster, lasts)), [1, 0, 1, 0]);
     cluster.grant(set_option(cluster.pbx, allow("10.9.0.1")));
-    let shown = Vec::from_iter(cluster.state().filtered_packets(cluster.vps("pbx")));
+    let shown = Vec::from_iter(cluster.state().filtered_packets(cluster.server("pbx")));
     assert_eq!(shown, [Filtered::Address(address("10.9.0.2"))]);
     cluster.world.pass(601);
     assert_eq!(report(&mut cluster, &[3]), 1);
@@ -249,10 +249,10 @@ fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
 
 #[test]
 fn a_deleted_server_with_backups_keeps_its_name_against_other_customers() {
-    let (mut cluster, vps) = with_customers();
+    let (mut cluster, server) = with_customers();
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
-    cluster.complete(ComputeCommand::Delete(vps));
+    cluster.complete(ComputeCommand::Delete(server));
     cluster.act_as("partition-admin", &["bravo"]);
     cluster.refuse(create(new("a")), "already_exists", "virtual server");
 }

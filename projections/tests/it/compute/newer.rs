@@ -19,7 +19,7 @@ impl Cluster {
     }
 
     fn lose_bases(&mut self, points: &[RecoveryPointId]) {
-        self.report(ONE, Report::Lost { vps: self.pbx, pool: "main".to_owned(), points: points.to_vec() });
+        self.report(ONE, Report::Lost { server: self.pbx, pool: "main".to_owned(), points: points.to_vec() });
     }
 
     fn copied_twice() -> (Self, [RecoveryPointId; 2]) {
@@ -45,7 +45,7 @@ fn a_takeover_from_a_host_that_answers_brings_the_last_changes() {
     cluster.work_until(None);
     cluster.clean(ONE);
     assert_eq!(cluster.left_behind(), []);
-    assert!(cluster.state().replicas(cluster.vps("pbx")).any(|point| point.id == last));
+    assert!(cluster.state().replicas(cluster.server("pbx")).any(|point| point.id == last));
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_server_stays_with_its_data_if_a_source_that_works_cannot_send() {
     cluster.work_until(Some(Step::LastSend));
     cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
     assert!(cluster.why_failed().contains(&format!("--point {:.8}", newest.to_string())));
-    assert_eq!(cluster.vps("pbx").place.host, ONE);
+    assert_eq!(cluster.server("pbx").place.host, ONE);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn the_copies_of_an_old_disk_do_not_displace_the_newer_point() {
     cluster.lose_bases(&[older, newest]);
     (0..3).for_each(|_| cluster.run("geo"));
     assert_eq!(cluster.left_behind(), [newest]);
-    assert_eq!(cluster.state().replicas(cluster.vps("pbx")).count(), 2);
+    assert_eq!(cluster.state().replicas(cluster.server("pbx")).count(), 2);
 }
 
 #[test]

@@ -10,9 +10,9 @@ use super::*;
 impl Cluster {
     /// The host of `pbx` reports that it serves from now on, in a run that has just begun.
     pub(super) fn serves(&mut self, name: &str) -> Vec<Event> {
-        let (now, vps) = (self.world.now, self.vps(name));
+        let (now, server) = (self.world.now, self.server(name));
         let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: Some(2) };
-        self.report(vps.place.host, Report::Serves(vps.id, report))
+        self.report(server.place.host, Report::Serves(server.id, report))
     }
 
     fn outages(&self) -> Vec<OutageRecord> {

@@ -56,7 +56,7 @@ impl Cluster {
 fn the_first_start_after_a_failover_follows_a_renewal_and_precedes_the_next_copy() {
     let mut cluster = telephone_system();
     cluster.fail_over();
-    assert!(!cluster.state().is_leased(cluster.vps("pbx")), "no other host has a recovery point yet");
+    assert!(!cluster.state().is_leased(cluster.server("pbx")), "no other host has a recovery point yet");
     assert!(matches!(cluster.actions(TWO)[..], [Action::StartLeased(_)]), "{:?}", cluster.actions(TWO));
     while !cluster.due().is_empty() {}
     let copy =
@@ -69,7 +69,7 @@ fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
     let mut cluster = telephone_system();
     cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.work_until(Some(Step::Stop));
-    assert_eq!(cluster.hidden_resets(ONE), Some((vec![5061], cluster.vps("pbx").profile.grace_seconds + 15)));
+    assert_eq!(cluster.hidden_resets(ONE), Some((vec![5061], cluster.server("pbx").profile.grace_seconds + 15)));
     cluster.work_until(Some(Step::Start));
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
     cluster.work_until(None);
@@ -97,7 +97,7 @@ fn the_boot_of_a_restored_server_is_hidden_although_its_host_knows_no_connection
     let point = cluster.state().points_of(cluster.pbx)[0].id;
     let name = Some("restored".to_owned());
     cluster.complete(ComputeCommand::Restore { with_trunks: false, point, name, card: None });
-    assert!(!cluster.state().is_telephone_system(cluster.vps("restored")));
+    assert!(!cluster.state().is_telephone_system(cluster.server("restored")));
     assert_eq!(cluster.hidden_resets_with(TWO, &[]), Some((vec![], 120)));
 }
 
@@ -131,7 +131,7 @@ fn nobody_waits_for_phones_for_more_than_150_seconds() {
 #[test]
 fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     let mut cluster = telephone_system();
-    let second = cluster.create(NewVps { host: Some(ONE), ..new("second") });
+    let second = cluster.create(NewServer { host: Some(ONE), ..new("second") });
     cluster.report(ONE, Report::SipAnswered(second, 5060));
     cluster.observe("second", Condition::Running(None));
     cluster.run("geo");

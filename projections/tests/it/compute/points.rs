@@ -35,7 +35,7 @@ impl Cluster {
     }
 
     fn lose_points(&mut self, host: HostId, points: &[RecoveryPointId]) -> Vec<Event> {
-        self.report(host, Report::Lost { vps: self.pbx, pool: "main".to_owned(), points: points.to_vec() })
+        self.report(host, Report::Lost { server: self.pbx, pool: "main".to_owned(), points: points.to_vec() })
     }
 
     /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
@@ -67,7 +67,7 @@ impl Cluster {
     }
 
     fn jobs_of(&self, name: &str) -> usize {
-        self.state().plans().filter(|plan| plan.selects(self.vps(name))).count()
+        self.state().plans().filter(|plan| plan.selects(self.server(name))).count()
     }
 }
 
@@ -166,7 +166,7 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     let exclusion = Some(BackupExclusion::Always);
     cluster.grant(ComputeCommand::Change(
         cluster.pbx,
-        VpsChange { exclusion, ..VpsChange::default() },
+        ServerChange { exclusion, ..ServerChange::default() },
         Vec::new(),
     ));
     assert_eq!(cluster.exposure("pbx"), None);
@@ -184,7 +184,7 @@ fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
     let backup = cluster.state().points().find(|point| point.id == backup).unwrap();
     assert_eq!(
-        ["pbx", "second"].map(|name| cluster.state().belongs_to(backup, cluster.vps(name))),
+        ["pbx", "second"].map(|name| cluster.state().belongs_to(backup, cluster.server(name))),
         [true, false]
     );
 }
@@ -255,7 +255,7 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
         cluster.due();
         cluster.world.pass(60);
         cluster.finish_runs();
-        let newest = cluster.state().replicas(cluster.vps("pbx")).next_back().unwrap().taken_at;
+        let newest = cluster.state().replicas(cluster.server("pbx")).next_back().unwrap().taken_at;
         assert_eq!(cluster.points(TWO).len(), 1 + minute);
         assert!(newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1));
         cluster.grant(ComputeCommand::change_schedule(Schedule {
@@ -278,7 +278,7 @@ fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
             .state()
             .plan("geo")
             .unwrap()
-            .goal(cluster.vps("pbx"), log_format::time::Timestamp::parse(at).unwrap())
+            .goal(cluster.server("pbx"), log_format::time::Timestamp::parse(at).unwrap())
     };
     assert_eq!(["2026-10-24T01:30:00Z", "2026-10-25T01:30:00Z"].map(|at| goal(at).as_secs()), [420, 3_720]);
 }

@@ -39,10 +39,10 @@ impl Cluster {
     }
 
     fn ports_of(&self, name: &str) -> String {
-        self.vps(name).profile.ports().to_string()
+        self.server(name).profile.ports().to_string()
     }
 
-    fn import_with(&mut self, spec: VpsSpec) -> Result<Vec<Event>, Rejection> {
+    fn import_with(&mut self, spec: ServerSpec) -> Result<Vec<Event>, Rejection> {
         let card = Some(NicRequest::default());
         let new = IncomingServer { spec, name: Some("new".to_owned()), partition: None, card, is_on: true };
         let import = NewImport { new, host: None, pool: None, original: None, with_trunks: false };
@@ -74,7 +74,7 @@ fn a_change_touches_only_the_ports_and_sources_that_it_names() {
     ] {
         assert_eq!(cluster.change_ports(change), expected);
     }
-    assert_eq!(VpsOption::ports(&cluster.vps("pbx").profile.options), None);
+    assert_eq!(ServerOption::ports(&cluster.server("pbx").profile.options), None);
     assert_eq!(cluster.grant(cluster.ports_command(others(false))), []);
 }
 
@@ -129,7 +129,7 @@ fn only_a_telephone_template_begins_closed_and_only_once_all_hosts_can_close_it(
         let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
         cluster.report(ONE, Report::Capabilities(Some(offer), 20));
-        cluster.create(NewVps::named("made", Source::Template(template.to_owned())));
+        cluster.create(NewServer::named("made", Source::Template(template.to_owned())));
         assert_eq!(cluster.ports_of("made"), expected, "{template}");
     }
 }
@@ -162,7 +162,7 @@ fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
         ));
     }
     let manifests = Manifests { compute: source.state(), cluster: ClusterId::new([1; 16]) };
-    let manifest = manifests.of_server(source.vps("pbx"));
+    let manifest = manifests.of_server(source.server("pbx"));
     assert!(manifest.options.iter().all(|option| option.level().get() <= 17), "0.3.0 reads it");
     assert!(
         serde_json::to_vec_pretty(&manifest).unwrap().len() < engine_protocol::Manifest::MAX_BYTES * 3 / 4
@@ -172,7 +172,7 @@ fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
     let mut overlapping = manifest.spec();
     let mut rules = overlapping.ports().clone();
     rules.rules[0].ports.last = 101;
-    overlapping.set(VpsOption::Ports(rules));
+    overlapping.set(ServerOption::Ports(rules));
     let refusal = cluster.import_with(overlapping).unwrap_err().to_string();
     assert!(refusal.contains("no two rules share a port"), "{refusal}");
     cluster.import_with(manifest.spec()).unwrap();

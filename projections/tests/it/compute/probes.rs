@@ -31,7 +31,7 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
         assert_eq!(Refusal::from(&refusal).unprobed, Some(Box::new(expected)));
         cluster.refuse(probed(command.clone(), &[(3, Some(STRANGER))]), "address_unprobed", "10.1.0.4");
         cluster.grant(probed(command, &[(3, Some(STRANGER)), (4, None)]));
-        assert!(cluster.vps("next").profile.has_address(address(4)));
+        assert!(cluster.server("next").profile.has_address(address(4)));
     }
 }
 
@@ -39,7 +39,7 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
 fn an_address_that_was_asked_for_is_refused_while_it_answers() {
     let mut cluster = on_a_switch();
     let card = NicRequest { address: Some(address(9)), ..NicRequest::default() };
-    let command = create(NewVps { card, ..new("next") });
+    let command = create(NewServer { card, ..new("next") });
     cluster.refuse(probed(command.clone(), &[(9, Some(STRANGER))]), "address_in_use", "02:09:09:09:09:09");
     cluster.grant(probed(command, &[(9, None)]));
 }
@@ -54,7 +54,7 @@ fn a_network_of_the_clusters_own_needs_no_probe() {
 #[test]
 fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_not_probed() {
     let mut cluster = on_a_switch();
-    let spec = cluster.vps("pbx").profile.clone();
+    let spec = cluster.server("pbx").profile.clone();
     let old_mac = cluster.nic("pbx").mac;
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let new = IncomingServer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true };
@@ -63,8 +63,8 @@ fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_n
         ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
     };
     assert_eq!(AddressClaim::of(import(None)), None);
-    cluster.grant(probed(import(Some(VpsId::new([9; 16]))), &[(2, Some(old_mac)), (3, None)]));
-    assert!(cluster.vps("pbx").profile.has_address(address(3)));
+    cluster.grant(probed(import(Some(ServerId::new([9; 16]))), &[(2, Some(old_mac)), (3, None)]));
+    assert!(cluster.server("pbx").profile.has_address(address(3)));
     assert_ne!(cluster.nic("pbx").mac, old_mac);
 }
 

@@ -7,46 +7,46 @@ fn quota(resource: Resource, amount: u64) -> ComputeCommand {
 }
 
 /// A cluster with the partition `acme` and its server `a`.
-fn with_customer() -> (Cluster, VpsId) {
+fn with_customer() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     cluster.add_partition("acme");
-    let vps = cluster.create(new_in("acme", "a"));
-    (cluster, vps)
+    let server = cluster.create(new_in("acme", "a"));
+    (cluster, server)
 }
 
 #[test]
 fn no_way_to_a_further_server_passes_the_quota() {
-    let (mut cluster, vps) = with_customer();
+    let (mut cluster, server) = with_customer();
     cluster.replicate();
     cluster.grant(quota(Resource::Servers, 1));
-    let point = cluster.state().points_of(vps)[0].id;
+    let point = cluster.state().points_of(server)[0].id;
     let restore =
         ComputeCommand::Restore { with_trunks: false, point, name: Some("b".to_owned()), card: None };
-    for command in [create(new_in("acme", "b")), clone_of(vps, "b"), restore] {
+    for command in [create(new_in("acme", "b")), clone_of(server, "b"), restore] {
         cluster.refuse(command, "quota_exceeded", "for servers is 1; it uses 1, and this needs 1 more");
     }
     cluster.create(new("of-the-provider"));
     cluster.grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Servers, None)]));
-    cluster.complete(clone_of(vps, "b"));
+    cluster.complete(clone_of(server, "b"));
 }
 
 #[test]
 fn a_server_grows_up_to_the_quota_and_may_shrink_beyond_it() {
-    let (mut cluster, vps) = with_customer();
+    let (mut cluster, server) = with_customer();
     cluster.grant(quota(Resource::Memory, 1 << 30));
-    cluster.grant(set_memory(vps, 1 << 30));
-    cluster.refuse(set_memory(vps, 2 << 30), "quota_exceeded", "customer set acme --memory");
+    cluster.grant(set_memory(server, 1 << 30));
+    cluster.refuse(set_memory(server, 2 << 30), "quota_exceeded", "customer set acme --memory");
     cluster.grant(quota(Resource::Memory, 1 << 20));
-    cluster.grant(set_memory(vps, 1 << 29));
+    cluster.grant(set_memory(server, 1 << 29));
 
     cluster.grant(quota(Resource::Addresses, 1));
-    cluster.refuse(ComputeCommand::AddAddress(vps, NicRequest::default()), "quota_exceeded", "addresses");
+    cluster.refuse(ComputeCommand::AddAddress(server, NicRequest::default()), "quota_exceeded", "addresses");
 }
 
 #[test]
 fn a_partition_has_quotas_before_any_is_set() {
-    let (mut cluster, vps) = with_customer();
-    cluster.refuse(set_memory(vps, 16 << 40), "quota_exceeded", "memory is 256 GiB");
+    let (mut cluster, server) = with_customer();
+    cluster.refuse(set_memory(server, 16 << 40), "quota_exceeded", "memory is 256 GiB");
     cluster.grant(set_memory(cluster.pbx, 16 << 40));
 }
 
@@ -55,27 +55,27 @@ fn under_a_quota_for_processors_or_disk_no_new_server_is_unlimited() {
     let (mut cluster, _) = with_customer();
     cluster.grant(quota(Resource::Cpus, 250));
     cluster.grant(quota(Resource::Disk, 100 << 30));
-    let vps = cluster.create(new_in("acme", "b"));
-    let options = cluster.vps("b").profile.options.clone();
+    let server = cluster.create(new_in("acme", "b"));
+    let options = cluster.server("b").profile.options.clone();
     assert_eq!(
-        (VpsOption::cpus(&options), VpsOption::disk_bytes(&options)),
+        (ServerOption::cpus(&options), ServerOption::disk_bytes(&options)),
         (Some(&Cpus(100)), Some(&(10 << 30)))
     );
 
-    cluster.refuse(set_option(vps, VpsOption::Disk(0)), "invalid_value", "acme has a quota");
-    cluster.refuse(set_option(vps, VpsOption::Cpus(Cpus(151))), "quota_exceeded", "cpus is 2.5; it uses 2");
-    cluster.grant(set_option(vps, VpsOption::Cpus(Cpus(150))));
+    cluster.refuse(set_option(server, ServerOption::Disk(0)), "invalid_value", "acme has a quota");
+    cluster.refuse(set_option(server, ServerOption::Cpus(Cpus(151))), "quota_exceeded", "cpus is 2.5; it uses 2");
+    cluster.grant(set_option(server, ServerOption::Cpus(Cpus(150))));
 }
 
 #[test]
 fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
-    let (mut cluster, vps) = with_customer();
-    let disk = |cluster: &Cluster, name| VpsOption::disk_bytes(&cluster.vps(name).profile.options).copied();
+    let (mut cluster, server) = with_customer();
+    let disk = |cluster: &Cluster, name| ServerOption::disk_bytes(&cluster.server(name).profile.options).copied();
     let limited = cluster.create(new_in("acme", "b"));
     assert_eq!([disk(&cluster, "b"), disk(&cluster, "pbx")], [Some(10 << 30), None]);
 
-    cluster.grant(set_option(vps, VpsOption::Disk(0)));
-    cluster.complete(clone_of(vps, "clone"));
+    cluster.grant(set_option(server, ServerOption::Disk(0)));
+    cluster.complete(clone_of(server, "clone"));
     assert_eq!(disk(&cluster, "clone"), Some(10 << 30));
 
     let pbx = cluster.pbx;
@@ -85,7 +85,7 @@ fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
     assert_eq!(disk(&cluster, "pbx"), None, "an existing server gets no limit");
 
     cluster.act_as("partition-admin", &["acme"]);
-    cluster.refuse(set_option(limited, VpsOption::Disk(0)), "invalid_value", "only the provider");
+    cluster.refuse(set_option(limited, ServerOption::Disk(0)), "invalid_value", "only the provider");
 }
 
 #[test]

@@ -35,7 +35,7 @@ impl Cluster {
 
     /// What a server has, and what it lacks.
     fn has_and_lacks(&self, name: &str) -> [String; 2] {
-        [self.vps(name).profile.reachability(), &self.vps(name).lost].map(ToString::to_string)
+        [self.server(name).profile.reachability(), &self.server(name).lost].map(ToString::to_string)
     }
 
     pub(super) fn restore_after_a_neighbour_took_the_port(&mut self) {
@@ -52,7 +52,7 @@ impl Cluster {
             self.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
         }
         let give =
-            |to: &str, vps| ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(vps));
+            |to: &str, server| ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(server));
         self.grant(give("alpha", self.pbx));
         self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames(
             "alpha".to_owned(),
@@ -83,7 +83,7 @@ fn only_a_restore_for_another_customer_goes_without_the_keys() {
         let new =
             NewRestore { point, name: Some(name.to_owned()), card: None, with_trunks: false, partition };
         cluster.ask_remote(RemoteCommand::RestoreInto(new)).unwrap();
-        let host = cluster.vps(name).place.host;
+        let host = cluster.server(name).place.host;
         let withholds = cluster.actions(host).into_iter().find_map(|action| {
             let Action::Request(EngineRequest::MakeVolume { setup, .. }, _) = action else { return None };
             Some(setup.has_new_owner)
@@ -98,7 +98,7 @@ fn what_the_provider_takes_back_returns_with_no_older_server() {
     let (mut cluster, point) = Cluster::reachable();
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.restore_named(point, "second");
-    let second = cluster.vps("second").id;
+    let second = cluster.server("second").id;
     cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward(
         second,
         Protocol::Udp,
@@ -114,7 +114,7 @@ fn what_the_provider_takes_back_returns_with_no_older_server() {
 fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
     let (source, _) = Cluster::reachable();
     let manifests = Manifests { compute: source.state(), cluster: log_format::ids::ClusterId::new([1; 16]) };
-    let manifest = manifests.of_server(source.vps("pbx"));
+    let manifest = manifests.of_server(source.server("pbx"));
     assert!(manifest.options.iter().all(|option| option.level().get() <= 16), "0.2.0 reads it");
     for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
         let (mut cluster, _) = Cluster::reachable();
@@ -134,7 +134,7 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
 
 #[test]
 fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
-    let theirs = Cluster::reachable().0.vps("pbx").profile.clone();
+    let theirs = Cluster::reachable().0.server("pbx").profile.clone();
     let mut site = Cluster::as_site(None);
     let policy = site.state().sites().next().unwrap().site.policy().unwrap().clone();
     let lost = |site: &Cluster, policy| site.state().lost_in_takeover(&theirs, policy).to_string();

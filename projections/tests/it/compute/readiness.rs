@@ -23,7 +23,7 @@ impl Cluster {
     }
 
     fn counts(&self) -> [usize; 3] {
-        [ONE, TWO, THREE].map(|host| self.state().servers().filter(|vps| vps.place.host == host).count())
+        [ONE, TWO, THREE].map(|host| self.state().servers().filter(|server| server.place.host == host).count())
     }
 }
 
@@ -33,9 +33,9 @@ fn each_gap_names_the_command_that_closes_it() {
     cluster.expect_gap(GapKind::NotReplicated, "readiness defaults --copy-every 5m --failover automatic");
     cluster.choose_safe_defaults();
     assert_eq!(cluster.gaps(), []);
-    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
+    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Manual)));
     cluster.expect_gap(GapKind::Manual, "server set pbx --failover automatic");
-    cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
+    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
     cluster.world.pass(2 * 3_600);
     cluster.expect_gap(GapKind::OldReplica, "server copy pbx");
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
@@ -46,7 +46,7 @@ fn each_gap_names_the_command_that_closes_it() {
 #[test]
 fn a_failover_is_judged_by_the_memory_in_use() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    let second = cluster.create(NewVps { host: Some(ONE), ..new("second") });
+    let second = cluster.create(NewServer { host: Some(ONE), ..new("second") });
     cluster.run("geo");
     let short = |source_uses: u64, target_uses: Option<u64>| {
         let host = |used_bytes, servers| HostMemory { total_bytes: 100, used_bytes, servers };
@@ -56,7 +56,7 @@ fn a_failover_is_judged_by_the_memory_in_use() {
         let shown = Hosting::new(views, cluster.world.now);
         let gaps = Readiness::measured(shown, &ClusterView::from_log(views), &memory, |_| true).gaps;
         let without_room = gaps.iter().filter(|gap| gap.kind == GapKind::NoRoom).flat_map(|gap| &gap.servers);
-        Vec::from_iter(without_room.map(|vps| vps.profile.name.as_str())).join(" ")
+        Vec::from_iter(without_room.map(|server| server.profile.name.as_str())).join(" ")
     };
     assert_eq!(short(70, Some(40)), "");
     assert_eq!(short(70, Some(41)), "second");
@@ -82,7 +82,7 @@ fn new_servers_and_their_copies_are_spread() {
     cluster.settle_copies();
     assert_eq!(cluster.counts(), [2, 2, 2]);
     let state = cluster.state();
-    let ways = state.servers().map(|vps| (vps.place.host, state.best_recovery(vps).unwrap().host));
+    let ways = state.servers().map(|server| (server.place.host, state.best_recovery(server).unwrap().host));
     assert_eq!(
         std::collections::BTreeSet::from_iter(ways).len(),
         6,
@@ -94,10 +94,10 @@ fn new_servers_and_their_copies_are_spread() {
 fn a_balance_evens_out_the_hosts_and_keeps_servers_together() {
     let mut cluster = Cluster::new();
     let [partner, ..] = ["a", "b", "c", "d", "e"].map(|name| cluster.create(new(name)));
-    cluster.grant(set_option(cluster.pbx, VpsOption::TogetherWith(OtherServers(vec![partner]))));
-    for (id, to) in Vec::from_iter(cluster.state().balance().into_iter().map(|(vps, to, _)| (vps.id, to))) {
+    cluster.grant(set_option(cluster.pbx, ServerOption::TogetherWith(OtherServers(vec![partner]))));
+    for (id, to) in Vec::from_iter(cluster.state().balance().into_iter().map(|(server, to, _)| (server.id, to))) {
         cluster.complete(ComputeCommand::Move(id, Some(to)));
     }
-    assert_eq!((cluster.counts(), cluster.vps("a").place.host), ([2, 2, 2], cluster.vps("pbx").place.host));
+    assert_eq!((cluster.counts(), cluster.server("a").place.host), ([2, 2, 2], cluster.server("pbx").place.host));
     assert_eq!(cluster.state().balance().len(), 0);
 }

@@ -181,10 +181,10 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
 fn a_copy_needs_no_new_list_of_running_servers() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    let (vps, generation) = (cluster.pbx, cluster.vps("pbx").generation);
-    let mac = cluster.vps("pbx").profile.nics.first().map(|card| card.mac);
-    cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Running(mac) });
-    let running = [Running { vps, mac, is_impaired: false }];
+    let (server, generation) = (cluster.pbx, cluster.server("pbx").generation);
+    let mac = cluster.server("pbx").profile.nics.first().map(|card| card.mac);
+    cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Running(mac) });
+    let running = [Running { server, mac, is_impaired: false }];
     for _ in 0..2 {
         process.effects.clear();
         process.reconciler.observed(process.at(&cluster), Some(&running), &mut process.effects);
@@ -253,7 +253,7 @@ fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
 fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.vps("pbx")).as_secs();
+    let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.server("pbx")).as_secs();
     for (seconds, granted, wait) in [(40, 20, 42), (40, 40, 42), (10, 10, 42), (10, 10, 12)] {
         process.lease_seconds = seconds;
         cluster.report(ONE, Report::Capabilities(Some(capabilities()), seconds));

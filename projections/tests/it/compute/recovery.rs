@@ -100,7 +100,7 @@ fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> PartitionComm
         (0 | 4, _) => PartitionCommand::Remove,
         (1 | 5, _) => PartitionCommand::Suspend("toll fraud".to_owned()),
         (2 | 6, _) => PartitionCommand::Resume,
-        (7, _) => PartitionCommand::SetLimits(vec![VpsOption::Processes(500 * u32::from(prng.small()))]),
+        (7, _) => PartitionCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))]),
         (8, _) => PartitionCommand::Delist(AddressList::Deny, vec![prng.network()]),
         (9, _) => PartitionCommand::Describe(DescriptionChange {
             note: Some(format!("note {}", prng.small())),
@@ -220,7 +220,7 @@ impl Cluster {
     fn record_a_day(&mut self) {
         let Day(day) = self.state().usage().calendar().day_of(self.world.now);
         let usage = Usage { running_millis: 1_000, ..Usage::default() };
-        let servers = vec![ServerUsage { subject: self.vps("pbx").subject(), until: self.world.now, usage }];
+        let servers = vec![ServerUsage { subject: self.server("pbx").subject(), until: self.world.now, usage }];
         self.world.pass(DAY);
         self.report(ONE, Report::Usage(UsageReport { host: ONE, day, skipped: 0, is_last: true, servers }));
     }
@@ -408,7 +408,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     let mut new = lost.recovered();
     assert!(!new.state().plan("geo").unwrap().schedule.is_enabled, "its target is lost");
     let backups =
-        (1..=3).map(|point| FoundRecoveryPoint { vps: lost.pbx, ..found(0, point, &lost.vps("pbx").profile) });
+        (1..=3).map(|point| FoundRecoveryPoint { server: lost.pbx, ..found(0, point, &lost.server("pbx").profile) });
     new.learn(RemoteReport::Found("vault".to_owned(), backups.collect())).unwrap();
     for days in [1, 30, 400] {
         new.world.pass(days * DAY);
@@ -427,8 +427,8 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     });
     let schedule = &new.state().plan("nightly").unwrap().schedule;
     assert!(schedule.is_enabled);
-    assert_eq!(schedule.selection, Selection::Listed(vec![new.vps("pbx").id]));
-    assert_eq!(new.vps("pbx").profile.trunks(), Trunks::Off, "the lost cluster may still run it");
+    assert_eq!(schedule.selection, Selection::Listed(vec![new.server("pbx").id]));
+    assert_eq!(new.server("pbx").profile.trunks(), Trunks::Off, "the lost cluster may still run it");
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.due();
     cluster.work_until(None);
     assert!(cluster.state().repository("vault").unwrap().expired.contains_key(&first.id));
-    let copy = FoundRecoveryPoint { vps: first.vps, point: first.id, ..found(0, 0, &first.profile) };
+    let copy = FoundRecoveryPoint { server: first.server, point: first.id, ..found(0, 0, &first.profile) };
     assert_eq!(cluster.learn(RemoteReport::Found("vault".to_owned(), vec![copy])).unwrap(), []);
 
     cluster.pass_until(179);
@@ -82,7 +82,7 @@ fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first(
         panic!("the backup is not fetched");
     };
     assert_eq!(fence.epoch, cluster.job().epoch);
-    assert_eq!(cluster.job().host(), cluster.vps("pbx").place.host);
+    assert_eq!(cluster.job().host(), cluster.server("pbx").place.host);
     let leftovers = cluster.state().leftovers().count();
     cluster.work_until(None);
     assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, leftovers));
@@ -113,7 +113,7 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
         let [_, job] = backups(last(1), false);
         cluster.grant(job);
         cluster.run("nightly");
-        let spec = cluster.vps("pbx").profile.clone();
+        let spec = cluster.server("pbx").profile.clone();
         cluster.learn(RemoteReport::Found("vault".to_owned(), vec![found(9, 1, &spec)])).unwrap();
         cluster.complete(ComputeCommand::Delete(cluster.pbx));
         let counts = [15, 2].map(|days| {
@@ -131,8 +131,8 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
 #[test]
 fn the_list_of_backups_follows_the_repository() {
     let mut cluster = with_repository();
-    let spec = cluster.vps("pbx").profile.clone();
-    let unusable = VpsSpec { memory_bytes: 0, ..spec.clone() };
+    let spec = cluster.server("pbx").profile.clone();
+    let unusable = ServerSpec { memory_bytes: 0, ..spec.clone() };
     cluster
         .learn(RemoteReport::Found("vault".to_owned(), vec![found(9, 1, &spec), found(9, 2, &unusable)]))
         .unwrap();
@@ -223,7 +223,7 @@ fn another_share_is_read_each_night_and_a_backup_is_booted_each_cycle() {
         cluster.do_what_is_due(&Integrity::Whole).join(" ")
     });
     assert_eq!(days, ["boot", "1/64", "", "2/64", "", "3/64 boot"]);
-    assert!(cluster.world.now.since(cluster.vps("pbx").backup_tested_at().unwrap()).as_secs() < 60);
+    assert!(cluster.world.now.since(cluster.server("pbx").backup_tested_at().unwrap()).as_secs() < 60);
 }
 
 #[test]
@@ -270,7 +270,7 @@ fn a_cluster_without_defaults_proves_nothing() {
     cluster.run("nightly");
     cluster.world.pass(40 * DAY);
     assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [""; 0]);
-    assert!(!cluster.state().has_late_restore_test(cluster.vps("pbx"), cluster.world.now));
+    assert!(!cluster.state().has_late_restore_test(cluster.server("pbx"), cluster.world.now));
 }
 
 #[test]
@@ -318,7 +318,7 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
     let (first, second) = (run(&mut cluster), run(&mut cluster));
     cluster.examine(true, None);
     let copy = FoundRecoveryPoint {
-        vps: first.vps,
+        server: first.server,
         point: first.id,
         taken_at: first.taken_at,
         ..found(0, 0, &first.profile)

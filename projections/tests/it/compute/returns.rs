@@ -35,7 +35,7 @@ impl Cluster {
     }
 
     fn deleted(&self) -> Vec<&str> {
-        self.state().kept_servers().map(|kept| kept.vps.profile.name.as_str()).collect()
+        self.state().kept_servers().map(|kept| kept.server.profile.name.as_str()).collect()
     }
 }
 
@@ -51,7 +51,7 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
 
     cluster.complete(ComputeCommand::Undelete(pbx, None));
     cluster.clean(ONE);
-    assert_eq!((cluster.vps("pbx").id, cluster.nic("pbx")), (pbx, card));
+    assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, card));
     assert_eq!((cluster.deleted().len(), cluster.state().points().count()), (0, 0));
 }
 
@@ -90,7 +90,7 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
     cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
     let outcome = cluster.job().end.map(|(_, outcome)| outcome);
     assert!(matches!(outcome, Some(JobOutcome::Failed(problem)) if problem.detail.contains("--purge")));
-    assert!(cluster.vps("pbx").is_on && cluster.state().leftovers().next().is_none());
+    assert!(cluster.server("pbx").is_on && cluster.state().leftovers().next().is_none());
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!((cluster.state().servers().count(), cluster.deleted().len()), (0, 0));
 }
@@ -110,7 +110,7 @@ fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
     let undelete = |name: Option<&str>| PartitionCommand::Undelete(removed_at, name.map(str::to_owned));
     cluster.refuse(ComputeCommand::Partition("acme".to_owned(), undelete(None)), "already_exists", "--as");
     cluster.ask_about_acme(undelete(Some("former")));
-    let back = cluster.vps("a");
+    let back = cluster.server("a");
     assert_eq!((back.id, back.profile.partition.as_str(), back.is_on), (server, "former", true));
     assert_eq!(cluster.state().kept_customers().count(), 0);
 }
@@ -121,7 +121,7 @@ fn a_machine_takes_the_place_only_of_a_silent_host() {
     assert_eq!(cluster.join_as_the_first().unwrap_err().code(), "name_taken");
     cluster.lose(ONE);
     let again = cluster.join_as_the_first().unwrap();
-    assert_eq!((cluster.vps("pbx").place.host, cluster.state().awaited_pools(again).len()), (again, 1));
+    assert_eq!((cluster.server("pbx").place.host, cluster.state().awaited_pools(again).len()), (again, 1));
     assert_eq!(cluster.world.model.host_state(ONE), Some(HostState::Removed));
 }
 
@@ -133,7 +133,7 @@ fn an_old_volume_on_the_target_is_left_behind_and_fails_no_takeover() {
     cluster.answer(Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)));
     cluster.clean(TWO);
     cluster.work_until(None);
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
     assert!(
         cluster.state().points().any(|own| own.place.host == TWO && own.purpose == SnapshotPurpose::Diverged)
     );

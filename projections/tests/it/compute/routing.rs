@@ -11,12 +11,12 @@ use super::*;
 
 pub(super) const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 
-fn public(range: &str, gateway: &str, bridge: &str) -> VpsNetwork {
+fn public(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
     let (range, gateway) = (range.parse().unwrap(), gateway.parse().unwrap());
-    VpsNetwork { range, gateway, bridge: bridge.to_owned(), ..network("public", "10.9.0.0/24", SYSTEM) }
+    ServerNetwork { range, gateway, bridge: bridge.to_owned(), ..network("public", "10.9.0.0/24", SYSTEM) }
 }
 
-fn add_routed(network: VpsNetwork, hook: Option<&str>) -> ComputeCommand {
+fn add_routed(network: ServerNetwork, hook: Option<&str>) -> ComputeCommand {
     let routing = NewRouting { is_routed: true, on_move: hook.map(str::to_owned) };
     ComputeCommand::Routing(RoutingCommand::AddNetwork(
         network,
@@ -39,17 +39,17 @@ pub(super) fn span(name: &str, spans: bool) -> ComputeCommand {
 }
 
 pub(super) fn forward(
-    vps: VpsId,
+    server: ServerId,
     (first, last): (u16, u16),
     to_port: u16,
     at: Option<IpAddr>,
 ) -> ComputeCommand {
     let forward = Forward { protocol: Protocol::Udp, ports: PortRange { first, last }, to_port };
-    ComputeCommand::Routing(RoutingCommand::AddForward(vps, forward, at))
+    ComputeCommand::Routing(RoutingCommand::AddForward(server, forward, at))
 }
 
-pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewVps {
-    NewVps {
+pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewServer {
+    NewServer {
         host: Some(host),
         card: NicRequest { network: Some(network.to_owned()), ..Default::default() },
         ..new(name)
@@ -77,7 +77,7 @@ impl Cluster {
     }
 
     fn why_unreachable(&self, name: &str) -> Option<Unreachable> {
-        self.state().unreachable(self.vps(name)).map(|(_, cause)| cause)
+        self.state().unreachable(self.server(name)).map(|(_, cause)| cause)
     }
 
     pub(super) fn move_pbx(&mut self, to: HostId) {
@@ -94,7 +94,7 @@ fn every_address_of_a_routed_range_is_given_but_that_of_forwards() {
     for last in 1..=3 {
         cluster.create(new_on("public", &format!("p{last}"), TWO));
         let card =
-            run_config(cluster.state(), &cluster.vps(&format!("p{last}")).profile, "main").card.unwrap();
+            run_config(cluster.state(), &cluster.server(&format!("p{last}")).profile, "main").card.unwrap();
         assert_eq!((card.address.to_string(), card.awaits_bridge), (format!("203.0.113.{last}/32"), false));
     }
     cluster.refuse(create(new_on("public", "more", ONE)), "network_full", "public");
@@ -194,7 +194,7 @@ fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
     cluster.expect_gap(GapKind::ForwardAtHost, "network add PUBLIC ADDRESS/32 --routed --on-move HOOK");
     cluster.complete(clone_of(cluster.pbx, "copy"));
     let has_outside =
-        |name| run_config(cluster.state(), &cluster.vps(name).profile, "main").outside.is_some();
+        |name| run_config(cluster.state(), &cluster.server(name).profile, "main").outside.is_some();
     assert_eq!(["pbx", "copy"].map(has_outside), [true, false]);
 }
 
@@ -204,12 +204,12 @@ fn the_servers_of_a_network_that_ends_at_each_host_stay_together() {
     cluster.see(&[BridgeState::Missing; 3]);
     cluster.grant(span("lan", false));
     cluster.expect_gap(GapKind::AddressStays, "network set lan --span on");
-    cluster.complete(create(NewVps { host: None, ..new("db") }).anywhere());
-    assert_eq!((cluster.vps("db").place.host, cluster.state().balance().len()), (ONE, 0));
-    assert_eq!(cluster.state().move_warnings(cluster.vps("pbx"))[0].0, MoveWarning::PartsServers);
+    cluster.complete(create(NewServer { host: None, ..new("db") }).anywhere());
+    assert_eq!((cluster.server("db").place.host, cluster.state().balance().len()), (ONE, 0));
+    assert_eq!(cluster.state().move_warnings(cluster.server("pbx"))[0].0, MoveWarning::PartsServers);
     cluster.lose(ONE);
     let hold =
-        |cluster: &Cluster| cluster.state().failover_of(cluster.vps("pbx"), cluster.world.now).unwrap().err();
+        |cluster: &Cluster| cluster.state().failover_of(cluster.server("pbx"), cluster.world.now).unwrap().err();
     assert_eq!(hold(&cluster), Some(FailoverHold::AddressStays));
     cluster.grant(span("lan", true));
     assert_eq!(hold(&cluster), None);

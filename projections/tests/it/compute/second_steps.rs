@@ -24,22 +24,22 @@ fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
     let point = cluster.state().points().next().unwrap().id;
     cluster.complete(ComputeCommand::Restore { point, name: None, card: None, with_trunks: false });
     assert_eq!(cluster.unseen(), []);
-    assert_eq!(cluster.vps("pbx").profile.trunks(), Trunks::On, "its original is gone");
+    assert_eq!(cluster.server("pbx").profile.trunks(), Trunks::On, "its original is gone");
 }
 
 #[test]
 fn a_clone_has_neither_the_trunks_nor_the_allowed_addresses_of_its_original() {
     let (mut cluster, floating) = (Cluster::new(), "10.1.0.3/32".parse::<ipnet::IpNet>().unwrap());
     let allowed = AllowedAddresses(vec![AllowedAddress::Range(floating)]);
-    cluster.grant(set_option(cluster.pbx, VpsOption::AllowedAddresses(allowed)));
+    cluster.grant(set_option(cluster.pbx, ServerOption::AllowedAddresses(allowed)));
     cluster.complete(clone_of(cluster.pbx, "trial"));
-    let trial = &cluster.vps("trial").profile;
+    let trial = &cluster.server("trial").profile;
     assert_eq!((trial.trunks(), trial.allowed_addresses()), (Trunks::Off, &[][..]));
     assert!(trial.addresses().all(|own| !floating.contains(&own.address)));
 
     let ComputeCommand::Clone(new) = clone_of(cluster.pbx, "twin") else { unreachable!() };
     cluster.complete(ComputeCommand::Clone(NewClone { with_trunks: true, ..new }));
-    assert_eq!(cluster.vps("twin").profile.trunks(), Trunks::On);
+    assert_eq!(cluster.server("twin").profile.trunks(), Trunks::On);
 }
 
 #[test]
@@ -59,6 +59,6 @@ fn a_move_to_the_host_with_the_recovery_points_leaves_one_on_the_former_host() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.clean(ONE);
-    let point = cluster.state().best_recovery(cluster.vps("pbx")).and_then(|at| at.point);
+    let point = cluster.state().best_recovery(cluster.server("pbx")).and_then(|at| at.point);
     assert_eq!(point.map(|point| point.place.host), Some(ONE));
 }

@@ -7,15 +7,15 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use super::*;
 
 fn with_card(card: NicRequest) -> ComputeCommand {
-    create(NewVps { card, ..new("other") })
+    create(NewServer { card, ..new("other") })
 }
 
 fn at(address: &str) -> NicRequest {
     NicRequest { address: Some(address.parse().unwrap()), ..NicRequest::default() }
 }
 
-fn rename(vps: VpsId, name: &str) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange { name: Some(name.to_owned()), ..VpsChange::default() }, Vec::new())
+fn rename(server: ServerId, name: &str) -> ComputeCommand {
+    ComputeCommand::Change(server, ServerChange { name: Some(name.to_owned()), ..ServerChange::default() }, Vec::new())
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn an_address_carries_the_name_of_its_server_while_that_exists() {
     cluster.grant(rename(cluster.pbx, "renamed"));
     assert_eq!(name(&cluster, 2).as_deref(), Some("renamed"));
     cluster.grant(create(new("half")));
-    cluster.grant(rename(cluster.vps("half").id, "undone"));
+    cluster.grant(rename(cluster.server("half").id, "undone"));
     cluster.grant(ComputeCommand::Cancel(cluster.job().id));
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     assert_eq!((name(&cluster, 2), name(&cluster, 3)), (None, None));
@@ -71,7 +71,7 @@ fn an_address_is_a_free_one_of_a_network() {
     cluster.grant(ComputeCommand::add_plain_network(network("tiny", "10.2.0.0/30", SYSTEM)));
     cluster.refuse(create(new("other")), "invalid_value", "such as lan or tiny");
     let card = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
-    cluster.create(NewVps { card: card.clone(), ..new("small") });
+    cluster.create(NewServer { card: card.clone(), ..new("small") });
     cluster.refuse(with_card(card), "network_full", "tiny");
 }
 
@@ -87,14 +87,14 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
         (dmz("10.0.0.0/8"), "range_in_use", "network lan"),
         (network("LAN", "10.2.0.0/24", SYSTEM), "already_exists", "LAN"),
         (network("dmz", "10.2.0.0/24", "acme"), "invalid_value", "palisade customer list"),
-        (VpsNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
-        (VpsNetwork { gateway: [10, 2, 0, 255].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
+        (ServerNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
+        (ServerNetwork { gateway: [10, 2, 0, 255].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
     ] {
         cluster.refuse(ComputeCommand::add_plain_network(wanted), code, words);
     }
     cluster.refuse(ComputeCommand::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
     cluster.grant(ComputeCommand::add_plain_network(dmz("2001:db8::/64")));
-    cluster.create(NewVps {
+    cluster.create(NewServer {
         card: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
         ..new("six")
     });
@@ -161,8 +161,8 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         }
         cluster.grant(cluster.takeover_from_point());
         cluster.work_until(Some(Step::MakeVolume));
-        let (subject, to) = (cluster.vps("pbx").subject(), PoolRef { host: TWO, pool: "main".to_owned() });
-        let moved = VpsMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };
+        let (subject, to) = (cluster.server("pbx").subject(), PoolRef { host: TWO, pool: "main".to_owned() });
+        let moved = ServerMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };
         assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
         assert_eq!(cluster.nic("pbx").mac == then, !is_in_use);
     }
@@ -176,7 +176,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
             remedy: "apt install lxc".to_owned(),
         })
     };
-    let on_two = NewVps { host: Some(TWO), ..new("other") };
+    let on_two = NewServer { host: Some(TWO), ..new("other") };
     for (found, wanted, words) in [
         (None, on_two.clone(), "does not answer; run `sudo palisade storage init` there"),
         (
@@ -196,7 +196,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
         ),
         (
             Some(capabilities()),
-            NewVps { pool: Some("ssd".to_owned()), ..on_two.clone() },
+            NewServer { pool: Some("ssd".to_owned()), ..on_two.clone() },
             "`palisade storage list`",
         ),
     ] {
@@ -206,23 +206,23 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
     }
     let mut cluster = Cluster::new();
     let machine =
-        NewVps { engine: Some(EngineKind::Qemu), source: Source::Image("/a".to_owned()), ..on_two.clone() };
+        NewServer { engine: Some(EngineKind::Qemu), source: Source::Image("/a".to_owned()), ..on_two.clone() };
     cluster.refuse(create(machine.clone()), "no_virtualization", "host2: software_kvm(kvm_pvm)");
-    cluster.refuse(create(NewVps { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
+    cluster.refuse(create(NewServer { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
     cluster.lose(TWO);
     cluster.refuse(create(on_two), "host_inactive", "palisade cluster status");
     cluster.report(ONE, Report::Capabilities(None, 20));
     cluster.create(new("anywhere"));
-    assert_eq!(cluster.vps("anywhere").place.host, THREE);
+    assert_eq!(cluster.server("anywhere").place.host, THREE);
 }
 
 #[test]
 fn a_server_from_an_image_needs_a_root_password_of_its_own() {
     let mut cluster = Cluster::new();
-    let image = NewVps::named("oci", Source::Image("/srv/image".to_owned()));
+    let image = NewServer::named("oci", Source::Image("/srv/image".to_owned()));
     cluster.refuse(create(image.clone()), "invalid_value", "--root-password-stdin");
     let key = SecretId::new([1; 16]);
-    cluster.grant(create(NewVps { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
+    cluster.grant(create(NewServer { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
     assert!(matches!(&cluster.actions(ONE)[0], Action::Request(_, Some(sealed)) if sealed.key == key));
     assert_eq!(cluster.state().secret_keys(), [key].into());
     cluster.work_until(None);
@@ -267,7 +267,7 @@ impl Cluster {
 #[test]
 fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
     let mut cluster = Cluster::new();
-    let limit = ComputeCommand::Change(cluster.pbx, VpsChange::default(), vec![VpsOption::Cpus(Cpus(150))]);
+    let limit = ComputeCommand::Change(cluster.pbx, ServerChange::default(), vec![ServerOption::Cpus(Cpus(150))]);
     let add = ComputeCommand::AddAddress(cluster.pbx, NicRequest::default());
     for (command, expected) in [
         (limit, ["options", "address_filter/on", "cpus/1.5, address_filter/on"]),
@@ -338,12 +338,12 @@ fn a_partition_sees_and_names_only_its_own() {
     cluster.replicate();
     let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
     cluster.add_partition("acme");
-    let own_network = VpsNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
+    let own_network = ServerNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
     cluster.grant(ComputeCommand::add_plain_network(own_network));
     cluster.act_as("partition-admin", &["acme"]);
     let own = cluster.create(new("own"));
     assert_eq!(
-        (cluster.vps("own").profile.partition.as_str(), cluster.nic("own").addresses[0].network.as_str()),
+        (cluster.server("own").profile.partition.as_str(), cluster.nic("own").addresses[0].network.as_str()),
         ("acme", "acme")
     );
     let restore = ComputeCommand::Restore {
@@ -361,7 +361,7 @@ fn a_partition_sees_and_names_only_its_own() {
     ] {
         cluster.refuse(command, "not_found", "that you can see");
     }
-    let image = NewVps::named("a", Source::Image("/etc".to_owned()));
+    let image = NewServer::named("a", Source::Image("/etc".to_owned()));
     for command in
         [ComputeCommand::Move(own, Some(TWO)), create(image), ComputeCommand::Run("geo".to_owned())]
     {
@@ -369,7 +369,7 @@ fn a_partition_sees_and_names_only_its_own() {
     }
     cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another customer");
     cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
-    let elsewhere = NewVps { partition: Some(SYSTEM.to_owned()), ..new("a") };
+    let elsewhere = NewServer { partition: Some(SYSTEM.to_owned()), ..new("a") };
     cluster.refuse(create(elsewhere), "invalid_value", "not one of your customers");
 }
 
@@ -388,13 +388,13 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() 
     cluster.refuse(restore.clone(), "already_exists", "'pbx'");
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.complete(restore.clone());
-    assert_eq!((cluster.nic("pbx"), cluster.vps("pbx").place.host), (nic, THREE));
-    cluster.complete(ComputeCommand::Delete(cluster.vps("pbx").id));
+    assert_eq!((cluster.nic("pbx"), cluster.server("pbx").place.host), (nic, THREE));
+    cluster.complete(ComputeCommand::Delete(cluster.server("pbx").id));
     cluster.add_partition("acme");
     cluster.grant(ComputeCommand::RemoveNetwork("lan".to_owned()));
     cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", "acme")));
     cluster.complete(restore);
-    assert_eq!(cluster.vps("pbx").profile.nics, []);
+    assert_eq!(cluster.server("pbx").profile.nics, []);
 }
 
 #[test]
@@ -422,7 +422,7 @@ fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
     }
     cluster.run("geo");
     cluster.complete(cluster.takeover(false));
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
+    assert_eq!(cluster.server("pbx").place.host, TWO);
 }
 
 #[test]
@@ -454,12 +454,12 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
             assert_eq!(cluster.record().map(|record| record.action), ended);
         }
     }
-    cluster.grant(clone_of(cluster.vps("pbx").id, "copy"));
+    cluster.grant(clone_of(cluster.server("pbx").id, "copy"));
     cluster.answer(Ok(Output::Done));
     assert_eq!(cluster.record(), None);
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert!(cluster.record().unwrap().sentence.contains("it broke"));
-    cluster.grant(ComputeCommand::Delete(cluster.vps("pbx").id));
+    cluster.grant(ComputeCommand::Delete(cluster.server("pbx").id));
     cluster.answer(trouble(ProblemCode::EngineFailed));
     assert_eq!(cluster.record().unwrap().result, Outcome::Error);
 }

@@ -28,7 +28,7 @@ impl Cluster {
         cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, shared(ONE), None));
         cluster.clean(ONE);
         cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
-        cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
+        cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
         cluster
     }
 
@@ -56,7 +56,7 @@ impl Cluster {
     /// Checks where `pbx` and its snapshot are, and that the first host only has to detach.
     #[track_caller]
     fn expect_image_on(&self, host: HostId) {
-        assert_eq!(self.vps("pbx").place, shared(host));
+        assert_eq!(self.server("pbx").place, shared(host));
         assert_eq!(self.state().labelled(self.pbx, "before").unwrap().place, shared(host));
         let left = Vec::from_iter(self.state().leftovers().map(|(own, _)| (own.place.host, own.remains)));
         assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.job().epoch))]);
@@ -72,7 +72,7 @@ fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(cluster.job().id));
     cluster.answer(Ok(fenced.clone()));
-    assert_eq!((cluster.job().output_of(Step::Fence), cluster.vps("pbx").place.host), (Some(&fenced), ONE));
+    assert_eq!((cluster.job().output_of(Step::Fence), cluster.server("pbx").place.host), (Some(&fenced), ONE));
     cluster.work_until(None);
     cluster.expect_image_on(TWO);
 }
@@ -137,7 +137,7 @@ fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
 fn the_defaults_copy_a_server_only_while_its_pool_is_local() {
     let mut cluster = Cluster::on_ceph();
     cluster.choose_safe_defaults();
-    assert!(cluster.vps("pbx").safety.copies.is_none());
+    assert!(cluster.server("pbx").safety.copies.is_none());
     cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(ONE), None));
     cluster.clean(ONE);
     cluster.settle_copies();
@@ -190,7 +190,7 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
     assert!(attaches(&cluster));
     cluster.lose(ONE);
     cluster.start_due();
-    assert!(cluster.state().vps(cluster.pbx).is_none() && attaches(&cluster));
+    assert!(cluster.state().server(cluster.pbx).is_none() && attaches(&cluster));
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
     cluster.order(CommandBody::RemoveHost { host: ONE });
     assert_eq!(cluster.state().labelled(cluster.pbx, "before").unwrap().place, shared(TWO));
     let image = cluster.state().image_to_inherit(cluster.pbx, &shared(TWO)).unwrap();
-    assert_eq!((image.place.host, image.remains), (TWO, LeftoverKind::Image(cluster.vps("pbx").epoch, None)));
+    assert_eq!((image.place.host, image.remains), (TWO, LeftoverKind::Image(cluster.server("pbx").epoch, None)));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::*;
 
 const PAIRING: PairingId = PairingId::new([6; 16]);
-const THEIRS: VpsId = VpsId::new([9; 16]);
+const THEIRS: ServerId = ServerId::new([9; 16]);
 
 fn name() -> String {
     "other".to_owned()
@@ -51,7 +51,7 @@ impl Cluster {
 
     /// The source's server is a twin of `pbx`, at 192.0.2.77 in the network `voice`.
     pub(super) fn copy_of_source(&self, point: u8) -> FoundRecoveryPoint {
-        let mut spec = self.vps("pbx").profile.clone();
+        let mut spec = self.server("pbx").profile.clone();
         spec.nics[0].mac = mac(7);
         spec.nics[0].addresses =
             vec![NicAddress { network: "voice".to_owned(), address: [192, 0, 2, 77].into() }];
@@ -89,7 +89,7 @@ impl Cluster {
 
     /// Stops the source's server, and takes its last snapshot.
     fn give_last_snapshot(&mut self, point: RecoveryPointId) {
-        let wanted = RemoteReport::SnapshotWanted { site: name(), vps: THEIRS, point, is_last: true };
+        let wanted = RemoteReport::SnapshotWanted { site: name(), server: THEIRS, point, is_last: true };
         self.learn(wanted.clone()).unwrap();
         assert_eq!(self.learn(wanted.clone()).unwrap(), [], "it has not stopped yet");
         self.observe("pbx-other", Condition::Stopped(None));
@@ -97,7 +97,7 @@ impl Cluster {
         self.work_until(None);
     }
 
-    pub(super) fn hear(&mut self, taken_over: &[VpsId]) -> Vec<Event> {
+    pub(super) fn hear(&mut self, taken_over: &[ServerId]) -> Vec<Event> {
         let reported = self.state().returned_from("other");
         self.learn(RemoteReport::SiteAnswered { site: name(), reported, taken_over: Ok(taken_over.to_vec()) })
             .unwrap()
@@ -173,7 +173,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     let own_point = site.state().points().next().unwrap().id;
     let copy = site.copy_of_source(1);
     for stolen in
-        [FoundRecoveryPoint { vps: site.pbx, ..copy.clone() }, FoundRecoveryPoint { point: own_point, ..copy.clone() }]
+        [FoundRecoveryPoint { server: site.pbx, ..copy.clone() }, FoundRecoveryPoint { point: own_point, ..copy.clone() }]
     {
         assert_eq!(site.offer(&stolen).unwrap_err().code(), "already_exists");
     }
@@ -181,11 +181,11 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     assert!(site.learn(unoffered).is_err());
     let wanted = RemoteReport::SnapshotWanted {
         site: name(),
-        vps: site.pbx,
+        server: site.pbx,
         point: RecoveryPointId::new([1; 16]),
         is_last: true,
     };
-    assert!(site.learn(wanted).is_err() && site.vps("pbx").is_on);
+    assert!(site.learn(wanted).is_err() && site.server("pbx").is_on);
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
 #[test]
 fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot() {
     let (mut site, last) = (Cluster::serving(), RecoveryPointId::new([2; 16]));
-    let status = |open: &[VpsId], done: &[(VpsId, RecoveryPointId)]| RemoteReport::Failbacks {
+    let status = |open: &[ServerId], done: &[(ServerId, RecoveryPointId)]| RemoteReport::Failbacks {
         site: name(),
         open: open.to_vec(),
         done: done.to_vec(),
@@ -213,15 +213,15 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
     site.give_last_snapshot(last);
     assert_eq!(site.learn(status(&[THEIRS], &[])).unwrap(), []);
     site.learn(status(&[], &[(THEIRS, RecoveryPointId::new([1; 16]))])).unwrap();
-    assert!(site.vps("pbx-other").is_on, "a failback that is given up starts it again");
+    assert!(site.server("pbx-other").is_on, "a failback that is given up starts it again");
     site.learn(status(&[], &[(THEIRS, last)])).unwrap();
-    assert!(site.vps("pbx-other").is_on, "it has run since that snapshot");
+    assert!(site.server("pbx-other").is_on, "it has run since that snapshot");
 
     let newer = RecoveryPointId::new([3; 16]);
     site.give_last_snapshot(newer);
     site.learn(status(&[], &[(THEIRS, newer)])).unwrap();
     site.work_until(None);
-    assert!(site.state().vps(THEIRS).is_none() && site.kept().contains(&3));
+    assert!(site.state().server(THEIRS).is_none() && site.kept().contains(&3));
 }
 
 #[test]
@@ -230,22 +230,22 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
     let (pbx, unsent) = (source.pbx, source.create(new("unsent")));
     source.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
     source.hear(&[unsent]);
-    assert!(source.vps("unsent").is_on, "a site stops no server that was not sent to it");
+    assert!(source.server("unsent").is_on, "a site stops no server that was not sent to it");
 
     let mut source = Cluster::as_source();
     let fail_back = ComputeCommand::Remote(RemoteCommand::FailBack(pbx));
     source.refuse(fail_back.clone(), "not_taken_over", "pbx");
     source.hear(&[pbx]);
-    assert!(!source.vps("pbx").is_on);
+    assert!(!source.server("pbx").is_on);
     source.refuse(ComputeCommand::Start(pbx), "taken_over", "palisade site failback other pbx");
 
     source.grant(fail_back.clone());
     source.work_until(Some(Step::LastFetch));
     source.answer(trouble(ProblemCode::Invalid));
-    assert!(!source.vps("pbx").is_on && source.state().taken_over_by(pbx).is_some());
+    assert!(!source.server("pbx").is_on && source.state().taken_over_by(pbx).is_some());
 
     source.complete(fail_back);
-    assert!(source.vps("pbx").is_on && source.state().taken_over_by(pbx).is_none());
+    assert!(source.server("pbx").is_on && source.state().taken_over_by(pbx).is_none());
     assert!(source.state().labelled(pbx, "left-behind-1").is_some());
     source.hear(&[]);
     assert_eq!(source.state().returned_from("other"), []);

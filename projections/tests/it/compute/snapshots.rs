@@ -26,9 +26,9 @@ impl Cluster {
 fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
-    let (monday, before) = (cluster.snapshot("monday"), cluster.vps("pbx").clone());
+    let (monday, before) = (cluster.snapshot("monday"), cluster.server("pbx").clone());
     cluster.grant(ComputeCommand::Rollback(monday));
-    assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Stopping);
+    assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Stopping);
     cluster.work_until(Some(Step::ReplaceVolume));
     assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
     assert_eq!(cluster.replacement(), (monday, before.epoch.next()));
@@ -42,9 +42,9 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
         );
     }
     cluster.work_until(None);
-    let after = cluster.vps("pbx");
+    let after = cluster.server("pbx");
     assert_eq!((after.id, &after.profile), (before.id, &before.profile));
-    assert_eq!(cluster.state().state_of(after), VpsState::Starting, "it does not run yet");
+    assert_eq!(cluster.state().state_of(after), ServerPhase::Starting, "it does not run yet");
     assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, 0));
 }
 
@@ -145,11 +145,11 @@ fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
     cluster.complete(ComputeCommand::Restart(cluster.pbx));
-    assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Starting);
+    assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Starting);
     assert!(matches!(cluster.actions(ONE)[..], [Action::Request(EngineRequest::Start(..), _)]));
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
     cluster.grant(ComputeCommand::Restart(cluster.pbx));
-    assert!(cluster.vps("pbx").is_on && cluster.state().open_jobs().next().is_none());
+    assert!(cluster.server("pbx").is_on && cluster.state().open_jobs().next().is_none());
 }
 
 #[test]

@@ -10,26 +10,26 @@ use super::*;
 const GIB: u64 = 1 << 30;
 
 /// A cluster with the partition `acme`, and its server `a` with a disk of 1 GiB and no network.
-fn with_customer(quota_gib: u64) -> (Cluster, VpsId) {
+fn with_customer(quota_gib: u64) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     cluster.add_partition("acme");
     cluster
         .grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Disk, Some(quota_gib * GIB))]));
-    cluster.complete(ComputeCommand::Create(new_in("acme", "a"), vec![VpsOption::Disk(GIB)], None));
-    let id = cluster.vps("a").id;
+    cluster.complete(ComputeCommand::Create(new_in("acme", "a"), vec![ServerOption::Disk(GIB)], None));
+    let id = cluster.server("a").id;
     (cluster, id)
 }
 
-fn loose_spec(cluster: &Cluster) -> VpsSpec {
-    let mut spec = VpsSpec { name: "b".to_owned(), nics: Vec::new(), ..cluster.vps("a").profile.clone() };
+fn loose_spec(cluster: &Cluster) -> ServerSpec {
+    let mut spec = ServerSpec { name: "b".to_owned(), nics: Vec::new(), ..cluster.server("a").profile.clone() };
     spec.rules.bad_registrations_per_minute = Some(1);
     let options =
-        [VpsOption::AddressFilter(AddressFilter::Off), VpsOption::Priority(9), VpsOption::Processes(9_999)];
+        [ServerOption::AddressFilter(AddressFilter::Off), ServerOption::Priority(9), ServerOption::Processes(9_999)];
     options.into_iter().for_each(|option| spec.set(option));
     spec
 }
 
-fn import_of(spec: &VpsSpec, name: &str, original: VpsId) -> Box<NewImport> {
+fn import_of(spec: &ServerSpec, name: &str, original: ServerId) -> Box<NewImport> {
     let new = IncomingServer {
         spec: spec.clone(),
         name: Some(name.to_owned()),
@@ -47,15 +47,15 @@ fn disk_used(cluster: &Cluster) -> u64 {
 #[test]
 fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
     let (mut cluster, a) = with_customer(9);
-    let (spec, stranger) = (loose_spec(&cluster), VpsId::new([9; 16]));
+    let (spec, stranger) = (loose_spec(&cluster), ServerId::new([9; 16]));
     let outcome = |cluster: &Cluster, name| {
-        let made = &cluster.vps(name).profile;
+        let made = &cluster.server(name).profile;
         format!("{} {}", made.partition, dropped_settings(&spec, made).join(","))
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(import_of(&spec, "b", stranger))));
     assert_eq!(outcome(&cluster, "b"), "system address_filter,processes,priority,protection");
 
-    cluster.grant(set_option(a, VpsOption::Priority(9)));
+    cluster.grant(set_option(a, ServerOption::Priority(9)));
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(import_of(&spec, "c", a))));
     assert_eq!(outcome(&cluster, "c"), "acme address_filter,processes,protection");
 
@@ -78,7 +78,7 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
     ];
     cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints(main_pool(ONE), copies)));
     let owners =
-        [7, 8].map(|id| cluster.state().points_of(VpsId::new([id; 16]))[0].profile.partition.clone());
+        [7, 8].map(|id| cluster.state().points_of(ServerId::new([id; 16]))[0].profile.partition.clone());
     assert_eq!(owners, [SYSTEM, "acme"]);
 
     let restore = |name: &str| {
@@ -87,8 +87,8 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::RestoreInto(restore("b"))));
     cluster.complete(ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(restore("c")))));
-    let dropped = ["b", "c"].map(|name| dropped_settings(&spec, &cluster.vps(name).profile).len());
-    assert_eq!((dropped, cluster.vps("b").profile.partition.as_str()), ([4, 0], "acme"));
+    let dropped = ["b", "c"].map(|name| dropped_settings(&spec, &cluster.server(name).profile).len());
+    assert_eq!((dropped, cluster.server("b").profile.partition.as_str()), ([4, 0], "acme"));
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn a_snapshot_counts_whole_and_one_that_does_not_fit_is_removed_again() {
         cluster.why_failed().contains("the snapshot has 768 MiB, and the quota of acme for disk is 2 GiB")
     );
     assert_eq!((disk_used(&cluster), cluster.state().leftovers().count()), (GIB / 4 * 7, 1));
-    cluster.refuse(set_option(a, VpsOption::Disk(2 * GIB)), "quota_exceeded", "disk");
+    cluster.refuse(set_option(a, ServerOption::Disk(2 * GIB)), "quota_exceeded", "disk");
 }
 
 #[test]
@@ -117,12 +117,12 @@ fn a_volume_counts_with_its_real_size() {
     cluster.work_until(Some(Step::MakeVolume));
     assert_eq!(
         cluster.state().measurement_for(&cluster.job()),
-        cluster.job().vps().map(EngineRequest::MeasureVolume)
+        cluster.job().server().map(EngineRequest::MeasureVolume)
     );
     cluster.answer(Ok(Output::Measured(5 * GIB)));
     assert!(cluster.why_failed().contains("the volume has 5 GiB") && cluster.state().named("b").is_none());
 
-    let host = cluster.vps("a").place.host;
+    let host = cluster.server("a").place.host;
     assert_eq!(cluster.report(host, Report::VolumeSize(a, GIB + 9)), []);
     cluster.report(host, Report::VolumeSize(a, 3 * GIB));
     cluster.refuse(clone_of(a, "b"), "quota_exceeded", "it uses 3 GiB");
@@ -146,21 +146,21 @@ fn a_customers_check_counts_while_it_runs_and_a_server_has_one_at_a_time() {
 #[test]
 fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
     let (mut cluster, a) = with_customer(99);
-    cluster.grant(set_option(a, VpsOption::Bandwidth(10)));
+    cluster.grant(set_option(a, ServerOption::Bandwidth(10)));
     cluster.act_as("partition-admin", &["acme"]);
-    cluster.grant(set_option(a, VpsOption::Processes(64)));
+    cluster.grant(set_option(a, ServerOption::Processes(64)));
     cluster.complete(ComputeCommand::Delete(a));
     cluster.create(new_in("acme", "b"));
     let limits = |cluster: &Cluster, name| {
-        let options = &cluster.vps(name).profile.options;
-        [VpsOption::bandwidth_mbps(options), VpsOption::io_mbps(options), VpsOption::processes(options)]
+        let options = &cluster.server(name).profile.options;
+        [ServerOption::bandwidth_mbps(options), ServerOption::io_mbps(options), ServerOption::processes(options)]
             .map(|most| most.copied())
     };
     assert_eq!(limits(&cluster, "b"), [Some(10), None, None]);
 
     let set = ComputeCommand::Partition(
         "acme".to_owned(),
-        PartitionCommand::SetLimits(vec![VpsOption::Bandwidth(0), VpsOption::Io(5)]),
+        PartitionCommand::SetLimits(vec![ServerOption::Bandwidth(0), ServerOption::Io(5)]),
     );
     assert!(cluster.ask(set.clone()).is_err());
     let customer = cluster.credential.take();
@@ -179,7 +179,7 @@ fn a_suspension_unplugs_and_waits_no_longer_than_the_provider_has_allowed() {
     let grace = |seconds| {
         ComputeCommand::Change(
             a,
-            VpsChange { grace_seconds: Some(seconds), ..VpsChange::default() },
+            ServerChange { grace_seconds: Some(seconds), ..ServerChange::default() },
             Vec::new(),
         )
     };
@@ -188,10 +188,10 @@ fn a_suspension_unplugs_and_waits_no_longer_than_the_provider_has_allowed() {
     cluster.grant(grace(600));
     cluster.credential = None;
     let unplugged = |cluster: &Cluster| {
-        isolation(cluster.state(), cluster.vps("a").place.host, ClusterPorts::default()).unplugged
+        isolation(cluster.state(), cluster.server("a").place.host, ClusterPorts::default()).unplugged
     };
     cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Suspend(String::new())));
-    assert_eq!((unplugged(&cluster), cluster.vps("a").stop_grace), (vec![a], 90));
+    assert_eq!((unplugged(&cluster), cluster.server("a").stop_grace), (vec![a], 90));
     cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Resume));
     assert_eq!(unplugged(&cluster), []);
 }
@@ -206,7 +206,7 @@ fn a_copy_that_never_ends_delays_no_other_server() {
         // A day in steps of ten minutes.
         for _ in 0..144 {
             cluster.world.pass(600);
-            for job in cluster.start_due().into_iter().filter(|job| job.vps() != Some(a)) {
+            for job in cluster.start_due().into_iter().filter(|job| job.server() != Some(a)) {
                 cluster.work_on(job.id, None);
                 copies += 1;
             }
@@ -218,7 +218,7 @@ fn a_copy_that_never_ends_delays_no_other_server() {
 #[test]
 fn a_customer_has_a_rate_limit_of_alert_mails() {
     let (mut cluster, _) = with_customer(9);
-    let about = projections::alerts::AlertTarget::server(cluster.vps("a"));
+    let about = projections::alerts::AlertTarget::server(cluster.server("a"));
     let alert = |number: usize| {
         let alert = about.alert(projections::alerts::AlertKind::TrunksOff, "it fails", "mend it");
         Alert { id: format!("{number}"), ..alert }
@@ -239,12 +239,12 @@ fn a_customer_has_a_rate_limit_of_alert_mails() {
 #[test]
 fn a_later_customer_of_the_same_name_pays_for_no_server_of_the_former() {
     let (mut cluster, a) = with_customer(9);
-    let former = cluster.vps("a").subject();
+    let former = cluster.server("a").subject();
     cluster.complete(ComputeCommand::Delete(a));
     cluster.order(CommandBody::account(PartitionRemoved { partition: "acme".to_owned() }));
     cluster.add_partition("acme");
     cluster.create(new_in("acme", "a"));
     let payer =
         |subject: &Subject| cluster.state().usage().customer_of(subject).map(|own| (own.id, own.is_removed));
-    assert_eq!([payer(&former), payer(&cluster.vps("a").subject())], [Some((1, true)), Some((2, false))]);
+    assert_eq!([payer(&former), payer(&cluster.server("a").subject())], [Some((1, true)), Some((2, false))]);
 }

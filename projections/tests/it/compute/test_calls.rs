@@ -40,7 +40,7 @@ impl Cluster {
 
     /// A host reports a call for the newest task.
     fn report_call(&mut self, host: HostId, occasion: TestCallOccasion, call: TestCall) -> Vec<Event> {
-        self.report(host, Report::TestCall { vps: self.pbx, occasion, job: Some(self.job().id), call })
+        self.report(host, Report::TestCall { server: self.pbx, occasion, job: Some(self.job().id), call })
     }
 
     /// Runs an update until its server passes its check again.
@@ -61,7 +61,7 @@ impl Cluster {
     }
 
     fn due_call(&self) -> Option<TestCallOccasion> {
-        self.state().due_test_call(self.vps("pbx"), self.world.now).map(|(occasion, _)| occasion)
+        self.state().due_test_call(self.server("pbx"), self.world.now).map(|(occasion, _)| occasion)
     }
 }
 
@@ -168,5 +168,5 @@ fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
     cluster.grant(cluster.set_test_account(account("199@pbx.example.com", "*43")));
     assert!(has_key(&cluster));
     cluster.grant(cluster.set_test_account(TestCallSetting::Off));
-    assert!(!has_key(&cluster) && cluster.state().why_no_test_call(cluster.vps("pbx")).is_some());
+    assert!(!has_key(&cluster) && cluster.state().why_no_test_call(cluster.server("pbx")).is_some());
 }

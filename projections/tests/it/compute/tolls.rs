@@ -7,10 +7,10 @@ use projections::plan::servers::run_config;
 use super::*;
 
 fn learn(cluster: &mut Cluster, dialling: Dialling) {
-    let vps = cluster.vps("pbx").clone();
-    let known = cluster.state().dialling(vps.id).map(|known| known.at).unwrap_or_default();
+    let server = cluster.server("pbx").clone();
+    let known = cluster.state().dialling(server.id).map(|known| known.at).unwrap_or_default();
     let dialling = Dialling { at: known.after(std::time::Duration::from_secs(1)), ..dialling };
-    assert_eq!(cluster.report(vps.place.host, Report::Dialling(vps.id, Box::new(dialling))).len(), 1);
+    assert_eq!(cluster.report(server.place.host, Report::Dialling(server.id, Box::new(dialling))).len(), 1);
 }
 
 fn confirmed_in_germany() -> Dialling {
@@ -25,8 +25,8 @@ fn somalia() -> TollStop {
 
 /// Whether the cluster takes the report.
 fn report_stop(cluster: &mut Cluster, stop: TollStop) -> bool {
-    let vps = cluster.vps("pbx").clone();
-    !cluster.report(vps.place.host, Report::TollStop(vps.id, Box::new(stop))).is_empty()
+    let server = cluster.server("pbx").clone();
+    !cluster.report(server.place.host, Report::TollStop(server.id, Box::new(stop))).is_empty()
 }
 
 pub(super) fn stop_somalia(cluster: &mut Cluster) -> bool {
@@ -35,15 +35,15 @@ pub(super) fn stop_somalia(cluster: &mut Cluster) -> bool {
 }
 
 fn gap(cluster: &Cluster) -> Option<TollGap> {
-    cluster.state().toll_gap(cluster.vps("pbx"), &Default::default())
+    cluster.state().toll_gap(cluster.server("pbx"), &Default::default())
 }
 
 #[test]
 fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation() {
     let mut cluster = Cluster::new();
-    let id = cluster.vps("pbx").id;
+    let id = cluster.server("pbx").id;
     let home = |cluster: &Cluster| {
-        cluster.state().home(cluster.vps("pbx")).map(|(country, source)| (country.to_string(), source))
+        cluster.state().home(cluster.server("pbx")).map(|(country, source)| (country.to_string(), source))
     };
     let set = |partition: Option<&str>, code| {
         let partition = partition.map(str::to_owned);
@@ -58,26 +58,26 @@ fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation(
     assert_eq!(home(&cluster), Some(("CH".to_owned(), HomeSource::Customer)));
     assert_eq!(gap(&cluster), Some(TollGap::Unconfirmed));
     assert!(!report_stop(&mut cluster, somalia()));
-    cluster.grant(set_option(id, VpsOption::HomeCountry(HomeCountry(Country::read("DE")))));
+    cluster.grant(set_option(id, ServerOption::HomeCountry(HomeCountry(Country::read("DE")))));
     assert_eq!((home(&cluster), gap(&cluster)), (Some(("DE".to_owned(), HomeSource::Server)), None));
 }
 
 #[test]
 fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
     let mut cluster = Cluster::new();
-    let id = cluster.vps("pbx").id;
+    let id = cluster.server("pbx").id;
     cluster.refuse(ComputeCommand::AllowTolls(id), "nothing_stopped", "pbx");
     assert!(stop_somalia(&mut cluster));
-    let options = run_config(cluster.state(), &cluster.vps("pbx").profile, "main").options;
+    let options = run_config(cluster.state(), &cluster.server("pbx").profile, "main").options;
     let told = options.iter().filter(|option| option.is_about_tolls()).map(ToString::to_string);
     assert_eq!(Vec::from_iter(told), ["DE", "77#", "+252 SO and other new costly destinations"]);
     let manifests = Manifests { compute: cluster.state(), cluster: Default::default() };
-    assert_eq!(manifests.of_server(cluster.vps("pbx")).spec().toll_stop(), None);
+    assert_eq!(manifests.of_server(cluster.server("pbx")).spec().toll_stop(), None);
 
     assert!(report_stop(&mut cluster, TollStop { spared: None, ..somalia() }));
     assert!(!report_stop(&mut cluster, somalia()), "a late report does not widen it again");
     cluster.grant(ComputeCommand::AllowTolls(id));
-    assert!(!cluster.vps("pbx").profile.stops_tolls());
+    assert!(!cluster.server("pbx").profile.stops_tolls());
     let usual = &cluster.state().call_baseline(id).unwrap().usual;
     assert_eq!(Vec::from_iter(usual.iter().map(|usual| usual.toll)), somalia().burst);
     assert!(!report_stop(&mut cluster, somalia()), "nor does it undo the user's word");
@@ -97,8 +97,8 @@ fn observe_stops_no_burst() {
 #[test]
 fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     let mut cluster = Cluster::new();
-    let (id, host) = (cluster.vps("pbx").id, cluster.vps("pbx").place.host);
-    let home = |cluster: &mut Cluster| cluster.ask(set_option(id, VpsOption::HomeOnly(true)));
+    let (id, host) = (cluster.server("pbx").id, cluster.server("pbx").place.host);
+    let home = |cluster: &mut Cluster| cluster.ask(set_option(id, ServerOption::HomeOnly(true)));
     assert!(home(&mut cluster).unwrap_err().to_string().contains("--home-country"));
     let (partition, always_call) = ("system".to_owned(), AlwaysCalled(Vec::from_iter(Country::read("FR"))));
     let choose = |mode| {
@@ -120,14 +120,14 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     assert_eq!([TWO, host, host].map(|from| cluster.report(from, Report::Fraud(id)).len()), [0, 1, 0]);
 
     let told = |cluster: &Cluster| {
-        let options = run_config(cluster.state(), &cluster.vps("pbx").profile, "main").options;
+        let options = run_config(cluster.state(), &cluster.server("pbx").profile, "main").options;
         Vec::from_iter(options.iter().filter(|option| option.is_about_tolls()).map(ToString::to_string))
     };
     assert_eq!(told(&cluster), ["true", "DE", "FR"]);
     let manifest =
-        Manifests { compute: cluster.state(), cluster: Default::default() }.of_server(cluster.vps("pbx"));
-    assert!(!manifest.options.iter().any(VpsOption::is_about_tolls) && manifest.spec().is_home_only());
-    cluster.grant(set_option(id, VpsOption::Trunks(Trunks::On)));
+        Manifests { compute: cluster.state(), cluster: Default::default() }.of_server(cluster.server("pbx"));
+    assert!(!manifest.options.iter().any(ServerOption::is_about_tolls) && manifest.spec().is_home_only());
+    cluster.grant(set_option(id, ServerOption::Trunks(Trunks::On)));
     assert_eq!(told(&cluster), [""; 0]);
 }
 
@@ -142,12 +142,12 @@ fn under_enforce_a_customer_can_restrict_his_server_and_not_open_it() {
         ..Default::default()
     }));
     cluster.act_as("partition-admin", &["acme"]);
-    let home = |code| VpsOption::HomeCountry(HomeCountry(Country::read(code)));
-    [home("DE"), VpsOption::HomeOnly(true)]
+    let home = |code| ServerOption::HomeCountry(HomeCountry(Country::read(code)));
+    [home("DE"), ServerOption::HomeOnly(true)]
         .into_iter()
         .for_each(|option| _ = cluster.grant(set_option(id, option)));
-    let somalia = VpsOption::AlwaysCall(AlwaysCalled(Vec::from_iter(Country::read("SO"))));
-    for option in [VpsOption::Trunks(Trunks::On), home("SO"), somalia] {
+    let somalia = ServerOption::AlwaysCall(AlwaysCalled(Vec::from_iter(Country::read("SO"))));
+    for option in [ServerOption::Trunks(Trunks::On), home("SO"), somalia] {
         cluster.refuse(set_option(id, option), "forbidden", "your provider");
     }
 }

@@ -3,19 +3,19 @@
 use super::*;
 
 /// The trunks of an import after `pbx` was purged. `original` is the id in its manifest.
-fn trunks_of_import(original: impl Fn(&Cluster) -> Option<VpsId>, with_trunks: bool) -> Trunks {
+fn trunks_of_import(original: impl Fn(&Cluster) -> Option<ServerId>, with_trunks: bool) -> Trunks {
     let mut cluster = Cluster::new();
-    let spec = cluster.vps("pbx").profile.clone();
+    let spec = cluster.server("pbx").profile.clone();
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let new = IncomingServer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true };
     let import = NewImport { new, host: None, pool: None, original: original(&cluster), with_trunks };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import))));
-    cluster.vps("pbx").profile.trunks()
+    cluster.server("pbx").profile.trunks()
 }
 
 #[test]
 fn the_export_of_an_unknown_server_has_its_trunks_only_on_request() {
-    let stranger = |_: &Cluster| Some(VpsId::new([9; 16]));
+    let stranger = |_: &Cluster| Some(ServerId::new([9; 16]));
     assert_eq!(trunks_of_import(stranger, false), Trunks::Off);
     assert_eq!(trunks_of_import(stranger, true), Trunks::On);
 }
@@ -31,8 +31,8 @@ fn a_server_from_an_image_file_loses_its_trunks_if_that_is_an_export() {
     for (output, expected) in [(Output::UnpackedExport(1 << 20), Trunks::Off), (Output::Done, Trunks::On)] {
         let mut cluster = Cluster::new();
         let image = Source::Image("/srv/pbx.tar.zst".to_owned());
-        cluster.grant(create(NewVps { password: Some(sealed()), ..NewVps::named("twin", image) }));
+        cluster.grant(create(NewServer { password: Some(sealed()), ..NewServer::named("twin", image) }));
         cluster.answer(Ok(output));
-        assert_eq!(cluster.vps("twin").profile.trunks(), expected);
+        assert_eq!(cluster.server("twin").profile.trunks(), expected);
     }
 }

@@ -16,7 +16,7 @@ fn acme() -> String {
 }
 
 impl Cluster {
-    fn with_acme() -> (Self, VpsId) {
+    fn with_acme() -> (Self, ServerId) {
         let mut cluster = Self::new();
         cluster.world.write(
             CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: None }.into(),
@@ -37,12 +37,12 @@ impl Cluster {
         self.ask_about_acme(PartitionCommand::Undelete(removed_at, Some(name.to_owned())));
     }
 
-    fn hand_over(&mut self, server: VpsId, to: &str) {
+    fn hand_over(&mut self, server: ServerId, to: &str) {
         self.world.pass(60);
         self.grant(ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(server)));
     }
 
-    fn folder(&self, server: VpsId, partition: &str) -> Option<String> {
+    fn folder(&self, server: ServerId, partition: &str) -> Option<String> {
         self.state().call_folder(server, partition).map(str::to_owned)
     }
 }
@@ -77,8 +77,8 @@ fn terms() -> Vec<Row> {
         (
             LimitsImposed {
                 partition: acme(),
-                vps: None,
-                limits: vec![VpsOption::Bandwidth(9)],
+                server: None,
+                limits: vec![ServerOption::Bandwidth(9)],
                 grace_seconds: None,
             }
             .into(),
@@ -126,17 +126,17 @@ fn protection(subject: Subject) -> Vec<Row> {
             format!("{:?}", cluster.state().home_of(Some(name)))
         }),
         (DiallingLearned { subject: subject.clone(), dialling }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().dialling(cluster.vps("a").id))
+            format!("{:?}", cluster.state().dialling(cluster.server("a").id))
         }),
         (TollsAllowed { subject: subject.clone(), tolls: vec![] }.into(), |cluster, _| {
-            cluster.state().tolls_allowed_at(cluster.vps("a").id).to_string()
+            cluster.state().tolls_allowed_at(cluster.server("a").id).to_string()
         }),
         (CallBaselineLearned { subject: subject.clone(), baseline }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().call_baseline(cluster.vps("a").id))
+            format!("{:?}", cluster.state().call_baseline(cluster.server("a").id))
         }),
         (
             TestCallSet { subject: subject.clone(), setting: test_calls::account("199", "600") }.into(),
-            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.vps("a").id).setting),
+            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.server("a").id).setting),
         ),
         (
             TestCallMade {
@@ -146,10 +146,10 @@ fn protection(subject: Subject) -> Vec<Row> {
                 call: test_calls::WORKS,
             }
             .into(),
-            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.vps("a").id).last),
+            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.server("a").id).last),
         ),
         (SipAnswered { subject, port: 5070 }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().sip_port(cluster.vps("a").id))
+            format!("{:?}", cluster.state().sip_port(cluster.server("a").id))
         }),
         (
             PartitionListed {
@@ -173,7 +173,7 @@ fn protection(subject: Subject) -> Vec<Row> {
 #[test]
 fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     let (mut cluster, _) = Cluster::with_acme();
-    let rows = [terms(), protection(cluster.vps("a").subject())].concat();
+    let rows = [terms(), protection(cluster.server("a").subject())].concat();
     for kind in Kind::ALL.iter().copied() {
         let has_row = rows.iter().any(|(event, _)| event.kind() == kind);
         assert_eq!(has_row, Undo::of(kind) == Undo::Restored, "{kind:?}");
@@ -190,7 +190,7 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     cluster.add_partition("acme");
     cluster.create(new_in("acme", "a"));
     assert_eq!(read_all(&cluster, "acme"), unset);
-    cluster.complete(ComputeCommand::Purge(cluster.vps("a").id));
+    cluster.complete(ComputeCommand::Purge(cluster.server("a").id));
     cluster.bring_back(removed_at, "former");
     assert_eq!(read_all(&cluster, "former"), set);
 }
@@ -220,9 +220,9 @@ fn a_suspended_customer_returns_suspended_and_resuming_starts_what_ran() {
         cluster.bring_back(removed_at, "acme");
         let suspension = cluster.world.views.accounts.suspension("acme").unwrap();
         assert_eq!(suspension.reason, reason);
-        assert!(!suspension.is_removed && !cluster.vps("a").is_on);
+        assert!(!suspension.is_removed && !cluster.server("a").is_on);
         cluster.ask_about_acme(PartitionCommand::Resume);
-        assert!(cluster.vps("a").is_on);
+        assert!(cluster.server("a").is_on);
     }
 }
 
@@ -235,7 +235,7 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         let month = Month::at(then);
         let id = cluster.state().usage().customer_named("acme").unwrap().id;
         let usage = Usage { cpu_micros: 7, ..Usage::default() };
-        let row = ServerUsage { subject: cluster.vps("a").subject(), until: then, usage };
+        let row = ServerUsage { subject: cluster.server("a").subject(), until: then, usage };
         cluster.ask_about_acme(PartitionCommand::Suspend(String::new()));
         let removed_at = cluster.remove_acme();
         let stopped = cluster.state().downtime(month, ("acme", server), cluster.world.now).stopped;
@@ -265,12 +265,12 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
 #[test]
 fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
     let (mut cluster, server) = Cluster::with_acme();
-    let profile = cluster.vps("a").profile.clone();
+    let profile = cluster.server("a").profile.clone();
     let address = cluster.nic("a").addresses[0].address;
     cluster.complete(ComputeCommand::Delete(server));
-    let other = VpsId::new([9; 16]);
-    let profile = VpsSpec { partition: SYSTEM.to_owned(), ..profile };
-    cluster.world.write(VpsAdded { vps: other, profile, place: main_pool(ONE), is_on: false }.into());
+    let other = ServerId::new([9; 16]);
+    let profile = ServerSpec { partition: SYSTEM.to_owned(), ..profile };
+    cluster.world.write(ServerAdded { server: other, profile, place: main_pool(ONE), is_on: false }.into());
     let meanwhile = cluster.world.now;
     cluster.world.pass(60);
     cluster.complete(ComputeCommand::Purge(other));

@@ -2,7 +2,7 @@
 
 use super::*;
 
-pub(super) fn order(program: &str, at_once: u16, servers: Vec<VpsId>) -> BatchCommand {
+pub(super) fn order(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
     let words = Sealed { key: SecretId::new([7; 16]), bytes: Vec::new() };
     BatchCommand::Update(
         UpdateCommand { program: program.to_owned(), words, at_once, timeout_seconds: 60 },
@@ -161,8 +161,8 @@ fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() 
         cluster.world.pass(601);
         cluster.start_due();
         assert_eq!(cluster.failure_of_item(), "pbx had calls until the deadline, and was left as it is");
-        let open = Vec::from_iter(cluster.state().open_jobs().map(|job| job.vps()));
-        assert_eq!(open, [Some(cluster.vps("other0").id)]);
+        let open = Vec::from_iter(cluster.state().open_jobs().map(|job| job.server()));
+        assert_eq!(open, [Some(cluster.server("other0").id)]);
     }
 }
 

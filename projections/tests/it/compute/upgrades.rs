@@ -11,7 +11,7 @@ const HOSTS: [HostId; 3] = [ONE, TWO, THREE];
 
 /// Hosts on one switch and a running `pbx`, as the release of this level has set them up.
 fn began_at(level: u32) -> Cluster {
-    let mut cluster = Cluster { world: World::new(), pbx: VpsId::default(), credential: None };
+    let mut cluster = Cluster { world: World::new(), pbx: ServerId::default(), credential: None };
     // From level 16 on, a log's first entry raises its level.
     if 16 <= level {
         raise(&mut cluster, 15);
@@ -62,7 +62,7 @@ fn fence(cluster: &Cluster) -> NetworkFence {
 }
 
 fn replicas(cluster: &Cluster) -> usize {
-    cluster.state().replicas(cluster.vps("pbx")).count()
+    cluster.state().replicas(cluster.server("pbx")).count()
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster
     assert_eq!(cluster.report(ONE, Report::FirstDefaults), [], "a host of 0.3.0 is left");
     cluster.settle_copies();
     assert_eq!(replicas(&cluster), 0);
-    let before = cluster.vps("pbx").clone();
+    let before = cluster.server("pbx").clone();
     let from = cluster.world.model.applied().next();
 
     assert_eq!(upgrade(&mut cluster), [Kind::DefaultsSet, Kind::SettingsChanged, Kind::NetworkFenceSet]);
@@ -90,7 +90,7 @@ fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster
 
     cluster.settle_copies();
     assert_eq!(replicas(&cluster), 1);
-    let after = cluster.vps("pbx");
+    let after = cluster.server("pbx");
     assert_eq!((after.generation, after.epoch, after.is_on), (before.generation, before.epoch, true));
 }
 
@@ -98,7 +98,7 @@ fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster
 fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_calls() {
     let with_nat = |name, range| {
         let services = NetworkServices { has_nat: true, ..NetworkServices::default() };
-        let network = VpsNetwork { bridge: format!("pal-{name}"), ..network(name, range, SYSTEM) };
+        let network = ServerNetwork { bridge: format!("pal-{name}"), ..network(name, range, SYSTEM) };
         ComputeCommand::AddNetwork(network, services, NetworkPolicy::default())
     };
     let guard = |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
@@ -175,7 +175,7 @@ fn change_setting(cluster: &mut Cluster, change: SettingChange) -> Event {
 fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
     let mut cluster = began_at(17);
     let add = |cluster: &mut Cluster, name: &str, retention| {
-        let place = cluster.vps("pbx").place.clone();
+        let place = cluster.server("pbx").place.clone();
         let dataset = Dataset { name: name.to_owned(), place, retention, tests_each_backup: false };
         cluster.grant(ComputeCommand::AddDataset(dataset));
     };
@@ -244,25 +244,25 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     cluster.report(ONE, Report::Capabilities(Some(offer), 20));
     let names = ["plain", "declined", "stopped", "pbx"];
     for name in &names[..3] {
-        let new = NewVps::named(name, Source::Template("asterisk".to_owned()));
-        cluster.create(NewVps { host: Some(ONE), ..new });
+        let new = NewServer::named(name, Source::Template("asterisk".to_owned()));
+        cluster.create(NewServer { host: Some(ONE), ..new });
         cluster.observe(name, Condition::Running(None));
     }
-    let declined = cluster.vps("declined").id;
-    let mut log = cluster.grant(set_option(declined, VpsOption::RestartWhenSilent(true)));
-    log.extend(cluster.grant(set_option(declined, VpsOption::RestartWhenSilent(false))));
-    let stopped = cluster.vps("stopped").id;
+    let declined = cluster.server("declined").id;
+    let mut log = cluster.grant(set_option(declined, ServerOption::RestartWhenSilent(true)));
+    log.extend(cluster.grant(set_option(declined, ServerOption::RestartWhenSilent(false))));
+    let stopped = cluster.server("stopped").id;
     cluster.grant(ComputeCommand::Stop(stopped, None));
     let restarts = |cluster: &Cluster| {
-        names.map(|name| VpsOption::restart_when_silent(&cluster.vps(name).profile.options) == Some(&true))
+        names.map(|name| ServerOption::restart_when_silent(&cluster.server(name).profile.options) == Some(&true))
     };
-    let generation = cluster.vps("plain").generation;
+    let generation = cluster.server("plain").generation;
 
     upgrade(&mut cluster);
     assert_eq!(restarts(&cluster), [false; 4]);
-    assert_eq!(find_choices(&mut cluster, &log), [Kind::VpsChanged]);
+    assert_eq!(find_choices(&mut cluster, &log), [Kind::ServerChanged]);
     assert_eq!(restarts(&cluster), [true, false, false, false]);
-    assert_eq!(cluster.vps("plain").generation, generation);
+    assert_eq!(cluster.server("plain").generation, generation);
 
     cluster.observe("stopped", Condition::Stopped(None));
     cluster.grant(ComputeCommand::Start(stopped));
@@ -271,9 +271,9 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     let now = cluster.world.now;
     let serves = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
     cluster.report(ONE, Report::Serves(stopped, serves));
-    assert_eq!(lead(&mut cluster), [Kind::VpsChanged]);
+    assert_eq!(lead(&mut cluster), [Kind::ServerChanged]);
 
-    cluster.grant(set_option(stopped, VpsOption::RestartWhenSilent(false)));
+    cluster.grant(set_option(stopped, ServerOption::RestartWhenSilent(false)));
     assert_eq!(lead(&mut cluster), []);
 }
 
@@ -281,7 +281,7 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
 fn new_replicas_wait_for_the_copies_that_are_at_work() {
     let mut cluster = began_at(15);
     for name in ["a", "b", "c"] {
-        cluster.create(NewVps { host: Some(ONE), ..new(name) });
+        cluster.create(NewServer { host: Some(ONE), ..new(name) });
     }
     cluster.settle_copies();
     for command in backups(Retention { last: 1, daily: 0, weekly: 0, monthly: 0 }, false) {
@@ -294,7 +294,7 @@ fn new_replicas_wait_for_the_copies_that_are_at_work() {
     upgrade(&mut cluster);
     assert_eq!(Vec::from_iter(cluster.start_due().iter().map(|job| job.id)), at_work);
     cluster.settle_copies();
-    assert!(cluster.state().servers().all(|vps| cluster.state().replicas(vps).next().is_some()));
+    assert!(cluster.state().servers().all(|server| cluster.state().replicas(server).next().is_some()));
 }
 
 #[test]
@@ -306,7 +306,7 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     cluster.run("nightly");
     let points = Vec::from_iter(cluster.state().points().cloned());
     assert_ne!(points, []);
-    let generation = cluster.vps("pbx").generation;
+    let generation = cluster.server("pbx").generation;
     for host in [TWO, THREE] {
         cluster.measure(host, 64, 0);
     }
@@ -321,7 +321,7 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     }
     assert_ne!(tries, 0);
     assert_eq!(Vec::from_iter(cluster.state().points().cloned()), points);
-    let pbx = cluster.vps("pbx");
+    let pbx = cluster.server("pbx");
     assert_eq!((pbx.is_on, pbx.generation), (true, generation));
     assert!(!cluster.state().is_leased(pbx), "no host could take it over");
     assert_ne!(cluster.gaps(), []);

@@ -19,7 +19,7 @@ fn reading(seconds: u64) -> [Reading; 1] {
         received_bytes: Some(seconds * 100),
         sent_bytes: Some(seconds),
     };
-    let subject = Subject { id: VpsId::new([1; 16]), name: "pbx".to_owned(), partition: "acme".to_owned() };
+    let subject = Subject { id: ServerId::new([1; 16]), name: "pbx".to_owned(), partition: "acme".to_owned() };
     let phones = u32::try_from(seconds % 7).ok();
     [Reading { subject, counters, memory_limit_bytes: 4 << 20, backup_bytes: 0, phones, calls: None }]
 }
@@ -118,7 +118,7 @@ fn days_and_months_begin_in_the_time_zone_of_the_provider() {
 #[test]
 fn a_day_is_recorded_once_and_a_closed_month_never_changes() {
     let mut cluster = Cluster::new();
-    let (month, subject) = (Month::at(cluster.world.now), cluster.vps("pbx").subject());
+    let (month, subject) = (Month::at(cluster.world.now), cluster.server("pbx").subject());
     let last_day = Calendar::UTC.day_of(month.next().start().before(HOUR)).0;
     let report = |host| {
         let usage = Usage { cpu_micros: 7, ..Usage::default() };

@@ -41,11 +41,11 @@ impl Lan {
                             self.agent.hear((name, &frame), &self.held, self.now, &mut acts);
                         }
                     }
-                    AgentAction::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.vps, self.now),
-                    AgentAction::Renew(vps, at) => {
+                    AgentAction::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.server, self.now),
+                    AgentAction::Renew(server, at) => {
                         self.held
                             .iter_mut()
-                            .filter(|own| own.vps == *vps)
+                            .filter(|own| own.server == *server)
                             .for_each(|own| own.gate.renewed_at = *at);
                     }
                     AgentAction::AskSip(_) | AgentAction::Confirm(..) => {}
@@ -99,7 +99,7 @@ fn crowd(servers: u8, networks: u8) -> Orders {
     let name = |number: u8| format!("lan{}", number % networks);
     let network = |number| ProbedNetwork { name: name(number), ..one.networks[0].clone() };
     let server = |number| WatchedServer {
-        vps: VpsId::new([number; 16]),
+        server: ServerId::new([number; 16]),
         network: name(number),
         address: address(9 + number),
         ..one.watched[0].clone()
@@ -154,7 +154,7 @@ fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() 
     let orders = crowd(12, 12);
     let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
     let gate = LeaseGate { renewed_at: STEP, ..LeaseGate::default() };
-    let held = |own: WatchedServer| LocalServer { vps: own.vps, network: own.network, address: own.address, gate };
+    let held = |own: WatchedServer| LocalServer { server: own.server, network: own.network, address: own.address, gate };
     lan.held = orders.watched.into_iter().map(held).collect();
     lan.pass(25, router);
     for _ in 0..20 {
@@ -219,7 +219,7 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
 #[test]
 fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_does() {
     let target = |number| SipTarget {
-        vps: VpsId::new([number; 16]),
+        server: ServerId::new([number; 16]),
         holder: HostId::new(1),
         network: "lan".to_owned(),
         address: SocketAddr::new(address(number), 5060),
@@ -254,7 +254,7 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
     ];
     for (case, [at_first, later, in_doubt], answers) in cases {
         let address = SocketAddr::new(address(9), 5060);
-        let target = SipTarget { vps: PBX, holder: HostId::new(1), network: "lan".to_owned(), address };
+        let target = SipTarget { server: PBX, holder: HostId::new(1), network: "lan".to_owned(), address };
         let orders = |mode| Orders { sip_targets: vec![target.clone()], ..orders(2, mode) };
         let mut lan = Lan::new(&orders(None));
         lan.pass(5, at_first);

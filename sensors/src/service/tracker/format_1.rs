@@ -7,7 +7,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::codec::decode_state;
 use log_format::event::Text;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::Deserialize;
 
@@ -37,7 +37,7 @@ struct SavedTracker {
 
 #[derive(Deserialize)]
 struct SavedSystem {
-    owner: Option<VpsId>,
+    owner: Option<ServerId>,
     #[serde(rename = "sight")]
     completeness: CompletenessOfFormat1,
     phones: Vec<SavedPhone>,

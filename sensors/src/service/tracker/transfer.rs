@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::codec::{decode_state, encode_state};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::{MAX_GAP, MAX_HELD, System, Tracker, sealed, unsealed};
@@ -39,7 +39,7 @@ impl Tracker {
 
     /// Takes over what a server had on its former host. What this host has seen itself wins.
     /// Damaged bytes are ignored, and so are addresses that are not followed for this server.
-    pub fn import(&mut self, server: VpsId, arrival: Arrival, bytes: &[u8], now: Timestamp) {
+    pub fn import(&mut self, server: ServerId, arrival: Arrival, bytes: &[u8], now: Timestamp) {
         let decoded = unsealed(KIND, bytes).and_then(|state| decode_state(state).ok());
         let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else { return };
         let is_meant = |former: &System| arrival == Arrival::Restored || former.owner == Some(server);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::outcomes::{Outcomes, Part};
 use sensors::service::{Arrival, TrackedServer, Summary, Tracker, TrunkState};
 use sensors::{Policy, LocalNetworks};
@@ -62,7 +62,7 @@ impl Host {
     pub(super) fn place(&mut self, id: u8, is_new: bool) {
         let created_here = is_new.then_some(self.wire.now);
         let server = TrackedServer {
-            id: VpsId::new([id; 16]),
+            id: ServerId::new([id; 16]),
             partition: "acme".to_owned(),
             addresses: SYSTEM.to_vec(),
             created_here,
@@ -241,7 +241,7 @@ impl Host {
 
     pub(super) fn import(&mut self, bytes: &[u8]) {
         self.summary();
-        self.tracker.import(VpsId::new([1; 16]), Arrival::Cold, bytes, self.wire.now);
+        self.tracker.import(ServerId::new([1; 16]), Arrival::Cold, bytes, self.wire.now);
     }
 
     pub(super) fn moved(&mut self, seconds: u64) -> Self {

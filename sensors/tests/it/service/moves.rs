@@ -1,6 +1,6 @@
 //! What a server takes along to another host.
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::outcomes::CarrierFault::Refuses;
 use log_format::outcomes::Outcome::{Fails, Works};
 use log_format::outcomes::Outcomes;
@@ -121,7 +121,7 @@ fn damaged_bytes_and_those_of_another_server_are_ignored() {
     next.import(&host.tracker.save().unwrap());
     next.place(2, false);
     next.import(&bytes);
-    next.tracker.import(VpsId::new([2; 16]), Arrival::Cold, &bytes, next.wire.now);
+    next.tracker.import(ServerId::new([2; 16]), Arrival::Cold, &bytes, next.wire.now);
     assert_eq!(next.summary(), Summary::default());
     next.tracker.follow(&[], &[], next.wire.now);
     assert!(next.tracker.export(&SYSTEM).is_some(), "its next host asks once more");

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddrV4;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use sensors::service::{Arrival, Summary};
 
 use super::host::{Device, Host, SYSTEM, office};
@@ -60,7 +60,7 @@ fn a_live_move_keeps_calls_and_connections_and_awaits_no_phone() {
     host.sign_on_over_tcp(&office::<1>(1));
     host.call("long", &[]);
     let (mut next, bytes) = host.successor(1);
-    next.tracker.import(VpsId::new([1; 16]), Arrival::Live, &bytes, next.wire.now);
+    next.tracker.import(ServerId::new([1; 16]), Arrival::Live, &bytes, next.wire.now);
     assert_eq!((next.summary().calls, next.back(), next.dead_peers()), (Some(1), String::new(), vec![]));
     assert_eq!(next.tracker.connected_ports(&SYSTEM), [5060]);
     let bye = next.in_call("long", "BYE", false);
@@ -75,7 +75,7 @@ fn a_restored_server_gets_the_connections_of_the_removed_one_and_nothing_else() 
     host.call("long", &[]);
     let (mut next, bytes) = host.successor(60);
     next.place(2, false);
-    next.tracker.import(VpsId::new([2; 16]), Arrival::Restored, &bytes, next.wire.now);
+    next.tracker.import(ServerId::new([2; 16]), Arrival::Restored, &bytes, next.wire.now);
     assert_eq!(next.summary(), Summary::default());
     next.start();
     assert_eq!(next.dead_peers(), [phone.at.to_string()]);

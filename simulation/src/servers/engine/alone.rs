@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Startable, Exclusivity};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Ceph, Engine};
 
@@ -29,19 +29,19 @@ impl Engine {
         ceph: &mut Ceph,
         with_copies: bool,
         now: Duration,
-    ) -> Vec<VpsId> {
+    ) -> Vec<ServerId> {
         let is_wanted = |own: &Startable| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..));
-        let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.fence.vps != own.fence.vps);
+        let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.fence.server != own.fence.server);
         let all = self.startable.iter().filter(|own| is_wanted(own) && is_new(own)).chain(&self.borrowed);
         let all = Vec::from_iter(all.cloned());
         all.into_iter().filter_map(|server| self.start_alone(ceph, server, now)).collect()
     }
 
-    fn start_alone(&mut self, ceph: &mut Ceph, server: Startable, now: Duration) -> Option<VpsId> {
+    fn start_alone(&mut self, ceph: &mut Ceph, server: Startable, now: Duration) -> Option<ServerId> {
         let Startable { fence, definition, exclusivity } = server.clone();
         if let (Exclusivity::Standby(_, point), false) = (exclusivity, self.borrowed.contains(&server)) {
-            self.find(ceph, fence.vps).ok()?.is_none().then_some(())?;
-            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.vps, point });
+            self.find(ceph, fence.server).ok()?.is_none().then_some(())?;
+            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.server, point });
             let setup = GuestSetup::default();
             self.finish(
                 ceph,
@@ -51,8 +51,8 @@ impl Engine {
             .ok()?;
             self.borrowed.push(server);
         }
-        self.leases.remove(&fence.vps);
-        self.gates.remove(&fence.vps);
-        self.finish(ceph, &EngineRequest::Start(fence, definition), now).ok().map(|_| fence.vps)
+        self.leases.remove(&fence.server);
+        self.gates.remove(&fence.server);
+        self.finish(ceph, &EngineRequest::Start(fence, definition), now).ok().map(|_| fence.server)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine_protocol::Fence;
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 
 use super::{Store, problem};
 
@@ -22,16 +22,16 @@ pub(super) enum Client {
 pub(in crate::servers) struct Ceph {
     pub(in crate::servers) store: Store,
     /// Each image, with the host that has last mounted it.
-    pub(in crate::servers) images: BTreeMap<VpsId, HostId>,
+    pub(in crate::servers) images: BTreeMap<ServerId, HostId>,
     /// The hosts whose requests it does not complete.
     pub(in crate::servers) stalled: BTreeSet<HostId>,
     /// The flaw of a control: no client is ever refused.
     pub(in crate::servers) has_no_fence: bool,
     /// A guest that has written into a volume which had changed behind its back.
-    pub(in crate::servers) foreign_write: Option<(VpsId, HostId)>,
+    pub(in crate::servers) foreign_write: Option<(ServerId, HostId)>,
     /// The clients that may write.
-    pub(super) clients: BTreeSet<(VpsId, HostId, Client)>,
-    claims: BTreeMap<VpsId, (HostId, Epoch)>,
+    pub(super) clients: BTreeSet<(ServerId, HostId, Client)>,
+    claims: BTreeMap<ServerId, (HostId, Epoch)>,
 }
 
 impl Ceph {
@@ -40,8 +40,8 @@ impl Ceph {
     }
 
     /// Whether another host has claimed the server in this epoch or a later one.
-    pub(super) fn is_taken(&self, host: HostId, Fence { vps, epoch }: Fence) -> bool {
-        self.claims.get(&vps).is_some_and(|(owner, since)| *owner != host && epoch <= *since)
+    pub(super) fn is_taken(&self, host: HostId, Fence { server, epoch }: Fence) -> bool {
+        self.claims.get(&server).is_some_and(|(owner, since)| *owner != host && epoch <= *since)
     }
 
     pub(super) fn check(&self, host: HostId, fence: Fence) -> Result<(), Problem> {
@@ -52,32 +52,32 @@ impl Ceph {
     /// Claims an image, and returns the clients of other hosts, which are fenced.
     pub(super) fn claim(&mut self, host: HostId, fence: Fence) -> Result<Vec<String>, Problem> {
         self.check(host, fence)?;
-        let claim = self.claims.entry(fence.vps).or_insert((host, fence.epoch));
+        let claim = self.claims.entry(fence.server).or_insert((host, fence.epoch));
         *claim = (host, claim.1.max(fence.epoch));
         let others =
-            self.clients.extract_if(.., |own| own.0 == fence.vps && own.1 != host && !self.has_no_fence);
+            self.clients.extract_if(.., |own| own.0 == fence.server && own.1 != host && !self.has_no_fence);
         Ok(others.map(|(_, host, client)| format!("h{host}/{client:?}")).collect())
     }
 
     /// Gives a host the newest claim, and returns its epoch.
     pub(super) fn inherit(&mut self, host: HostId, latest: Fence) -> Result<Epoch, Problem> {
         self.answer(host)?;
-        let epoch = self.claims.get(&latest.vps).map(|(_, epoch)| *epoch).unwrap_or_default();
+        let epoch = self.claims.get(&latest.server).map(|(_, epoch)| *epoch).unwrap_or_default();
         if latest.epoch < epoch {
             return Err(problem(ProblemCode::Fenced));
         }
-        self.claims.remove(&latest.vps);
+        self.claims.remove(&latest.server);
         self.claim(host, Fence { epoch, ..latest }).map(|_| epoch)
     }
 
-    pub(super) fn takes_writes(&self, vps: VpsId, host: HostId) -> bool {
-        !self.stalled.contains(&host) && self.clients.iter().any(|own| (own.0, own.1) == (vps, host))
+    pub(super) fn takes_writes(&self, server: ServerId, host: HostId) -> bool {
+        !self.stalled.contains(&host) && self.clients.iter().any(|own| (own.0, own.1) == (server, host))
     }
 
-    pub(in crate::servers) fn remove(&mut self, vps: VpsId) {
-        self.images.remove(&vps);
-        self.claims.remove(&vps);
-        self.clients.retain(|own| own.0 != vps);
-        self.store.forget(vps);
+    pub(in crate::servers) fn remove(&mut self, server: ServerId) {
+        self.images.remove(&server);
+        self.claims.remove(&server);
+        self.clients.retain(|own| own.0 != server);
+        self.store.forget(server);
     }
 }

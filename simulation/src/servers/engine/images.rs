@@ -2,7 +2,7 @@
 
 use engine_protocol::{EngineResponse, Fence, OrphanedImage, SharedRequest};
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::ceph::Client;
 use super::{Ceph, Engine, SHARED, Store, problem};
@@ -36,10 +36,10 @@ impl Engine {
         &'a mut self,
         ceph: &'a mut Ceph,
         pool: &str,
-        vps: VpsId,
+        server: ServerId,
     ) -> Result<&'a mut Store, Problem> {
         match pool {
-            SHARED => self.connect(ceph, vps).map(|()| &mut ceph.store),
+            SHARED => self.connect(ceph, server).map(|()| &mut ceph.store),
             _ if self.is_unmounted => Err(problem(ProblemCode::Missing)),
             _ => Ok(&mut self.disk),
         }
@@ -61,9 +61,9 @@ impl Engine {
             SharedRequest::Attach(wanted) => self.attach(ceph, wanted.fence, wanted.is_new)?,
             SharedRequest::Detach(fence, _) => {
                 ceph.answer(self.host)?;
-                ceph.clients.retain(|own| (own.0, own.1) != (fence.vps, self.host));
-                self.images.remove(&fence.vps);
-                self.forget_volumes(fence.vps);
+                ceph.clients.retain(|own| (own.0, own.1) != (fence.server, self.host));
+                self.images.remove(&fence.server);
+                self.forget_volumes(fence.server);
             }
             SharedRequest::Inherit(wanted) => self.inherit(ceph, wanted)?,
             SharedRequest::Examine(_) => return Err(problem(ProblemCode::Invalid)),
@@ -72,48 +72,48 @@ impl Engine {
     }
 
     pub(super) fn attach(&mut self, ceph: &mut Ceph, fence: Fence, is_new: bool) -> Result<(), Problem> {
-        let Fence { vps, epoch } = fence;
+        let Fence { server, epoch } = fence;
         if !is_new {
             self.record_use(fence, SHARED);
         }
-        let mounted_in = self.images.get(&vps).and_then(|old| old.mounted_in);
+        let mounted_in = self.images.get(&server).and_then(|old| old.mounted_in);
         self.images
-            .insert(vps, Image { epoch, mounted_in, stage: if is_new { Stage::New } else { Stage::Used } });
+            .insert(server, Image { epoch, mounted_in, stage: if is_new { Stage::New } else { Stage::Used } });
         if let Some(epoch) = mounted_in {
             ceph.check(self.host, fence)?;
-            if ceph.is_taken(self.host, Fence { vps, epoch }) || self.is_dead(ceph, vps) {
-                self.disconnect(vps);
+            if ceph.is_taken(self.host, Fence { server, epoch }) || self.is_dead(ceph, server) {
+                self.disconnect(server);
             }
             ceph.claim(self.host, fence)?;
         }
-        self.connect(ceph, vps)
+        self.connect(ceph, server)
     }
 
     fn inherit(&mut self, ceph: &mut Ceph, wanted: &OrphanedImage) -> Result<(), Problem> {
-        let (vps, epoch) = (wanted.fence.vps, ceph.inherit(self.host, wanted.fence)?);
-        let key = wanted.keep_as.map(|point| (SHARED.to_owned(), vps, point));
+        let (server, epoch) = (wanted.fence.server, ceph.inherit(self.host, wanted.fence)?);
+        let key = wanted.keep_as.map(|point| (SHARED.to_owned(), server, point));
         if wanted.engine.is_none() {
-            ceph.store.forget(vps);
+            ceph.store.forget(server);
         }
-        if let Some((key, volume)) = key.clone().zip(ceph.store.volume(vps, SHARED)) {
+        if let Some((key, volume)) = key.clone().zip(ceph.store.volume(server, SHARED)) {
             ceph.store.snapshots.entry(key).or_insert(volume.writes);
         }
-        ceph.store.wipe(vps, SHARED);
-        self.images.insert(vps, Image { epoch, stage: Stage::Left, mounted_in: None });
-        self.remove_if_empty(ceph, vps, true)?;
-        key.map_or(Ok(()), |(_, _, point)| ceph.store.snapshot(SHARED, vps, point).map(drop))
+        ceph.store.wipe(server, SHARED);
+        self.images.insert(server, Image { epoch, stage: Stage::Left, mounted_in: None });
+        self.remove_if_empty(ceph, server, true)?;
+        key.map_or(Ok(()), |(_, _, point)| ceph.store.snapshot(SHARED, server, point).map(drop))
     }
 
-    fn connect(&mut self, ceph: &mut Ceph, vps: VpsId) -> Result<(), Problem> {
+    fn connect(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<(), Problem> {
         ceph.answer(self.host)?;
-        let is_dead = self.is_dead(ceph, vps);
+        let is_dead = self.is_dead(ceph, server);
         let image =
-            self.images.get_mut(&vps).filter(|own| own.stage == Stage::New || ceph.images.contains_key(&vps));
+            self.images.get_mut(&server).filter(|own| own.stage == Stage::New || ceph.images.contains_key(&server));
         let image = image.filter(|_| !is_dead).ok_or_else(|| problem(ProblemCode::EngineFailed))?;
         if image.mounted_in.is_none() {
-            ceph.claim(self.host, Fence { vps, epoch: image.epoch })?;
-            ceph.images.insert(vps, self.host);
-            ceph.clients.insert((vps, self.host, Client::Mount));
+            ceph.claim(self.host, Fence { server, epoch: image.epoch })?;
+            ceph.images.insert(server, self.host);
+            ceph.clients.insert((server, self.host, Client::Mount));
             image.mounted_in = Some(image.epoch);
         }
         if image.stage == Stage::New {
@@ -122,24 +122,24 @@ impl Engine {
         Ok(())
     }
 
-    fn is_dead(&self, ceph: &Ceph, vps: VpsId) -> bool {
-        self.images.get(&vps).is_some_and(|own| own.mounted_in.is_some())
-            && !ceph.clients.contains(&(vps, self.host, Client::Mount))
+    fn is_dead(&self, ceph: &Ceph, server: ServerId) -> bool {
+        self.images.get(&server).is_some_and(|own| own.mounted_in.is_some())
+            && !ceph.clients.contains(&(server, self.host, Client::Mount))
     }
 
-    fn disconnect(&mut self, vps: VpsId) {
-        self.images.entry(vps).and_modify(|own| own.mounted_in = None);
-        if self.pool_of(vps) == Some(SHARED) {
-            self.guests.remove(&vps);
-            self.handed_over.remove(&vps);
+    fn disconnect(&mut self, server: ServerId) {
+        self.images.entry(server).and_modify(|own| own.mounted_in = None);
+        if self.pool_of(server) == Some(SHARED) {
+            self.guests.remove(&server);
+            self.handed_over.remove(&server);
         }
     }
 
     /// Ends the guests whose mounts are fenced. Only an answer of Ceph tells a host so.
     pub(super) fn drop_dead_images(&mut self, ceph: &Ceph) {
-        let dead = self.images.keys().copied().filter(|vps| self.is_dead(ceph, *vps));
-        for vps in Vec::from_iter(dead.filter(|_| !ceph.stalled.contains(&self.host))) {
-            self.disconnect(vps);
+        let dead = self.images.keys().copied().filter(|server| self.is_dead(ceph, *server));
+        for server in Vec::from_iter(dead.filter(|_| !ceph.stalled.contains(&self.host))) {
+            self.disconnect(server);
         }
     }
 
@@ -147,21 +147,21 @@ impl Engine {
     pub(super) fn remove_if_empty(
         &mut self,
         ceph: &mut Ceph,
-        vps: VpsId,
+        server: ServerId,
         has_left: bool,
     ) -> Result<(), Problem> {
-        if !self.images.get(&vps).is_some_and(|own| has_left || own.stage == Stage::Left) {
+        if !self.images.get(&server).is_some_and(|own| has_left || own.stage == Stage::Left) {
             return Ok(());
         }
         ceph.answer(self.host)?;
-        if ceph.images.contains_key(&vps) {
-            self.connect(ceph, vps)?;
+        if ceph.images.contains_key(&server) {
+            self.connect(ceph, server)?;
         }
-        if ceph.store.holdings().any(|(own, _)| own == vps) {
-            self.images.entry(vps).and_modify(|own| own.stage = Stage::Left);
+        if ceph.store.holdings().any(|(own, _)| own == server) {
+            self.images.entry(server).and_modify(|own| own.stage = Stage::Left);
         } else {
-            self.images.remove(&vps);
-            ceph.remove(vps);
+            self.images.remove(&server);
+            ceph.remove(server);
         }
         Ok(())
     }

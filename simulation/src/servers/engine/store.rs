@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{Epoch, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 
 use super::problem;
 
 /// A snapshot in a pool.
-pub(in crate::servers) type Key = (String, VpsId, RecoveryPointId);
+pub(in crate::servers) type Key = (String, ServerId, RecoveryPointId);
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::servers) struct Volume {
@@ -19,8 +19,8 @@ pub(in crate::servers) struct Volume {
 #[derive(Clone, Default)]
 pub(in crate::servers) struct Store {
     /// By server and pool.
-    pub(in crate::servers) volumes: BTreeMap<(VpsId, String), Volume>,
-    pub(in crate::servers) drafts: BTreeSet<VpsId>,
+    pub(in crate::servers) volumes: BTreeMap<(ServerId, String), Volume>,
+    pub(in crate::servers) drafts: BTreeSet<ServerId>,
     pub(in crate::servers) snapshots: BTreeMap<Key, u64>,
     /// Snapshots of which a part has arrived.
     pub(in crate::servers) spools: BTreeSet<Key>,
@@ -29,42 +29,42 @@ pub(in crate::servers) struct Store {
 }
 
 impl Store {
-    pub(in crate::servers) fn volume(&self, vps: VpsId, pool: &str) -> Option<Volume> {
-        self.volumes.get(&(vps, pool.to_owned())).copied()
+    pub(in crate::servers) fn volume(&self, server: ServerId, pool: &str) -> Option<Volume> {
+        self.volumes.get(&(server, pool.to_owned())).copied()
     }
 
     pub(in crate::servers) fn snapshot(
         &self,
         pool: &str,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
     ) -> Result<u64, Problem> {
         self.snapshots
-            .get(&(pool.to_owned(), vps, point))
+            .get(&(pool.to_owned(), server, point))
             .copied()
             .ok_or_else(|| problem(ProblemCode::Missing))
     }
 
     /// What each volume and each snapshot holds, after its server.
-    pub(in crate::servers) fn holdings(&self) -> impl Iterator<Item = (VpsId, u64)> {
-        let volumes = self.volumes.iter().map(|((vps, _), volume)| (*vps, volume.writes));
-        volumes.chain(self.snapshots.iter().map(|((_, vps, _), writes)| (*vps, *writes)))
+    pub(in crate::servers) fn holdings(&self) -> impl Iterator<Item = (ServerId, u64)> {
+        let volumes = self.volumes.iter().map(|((server, _), volume)| (*server, volume.writes));
+        volumes.chain(self.snapshots.iter().map(|((_, server, _), writes)| (*server, *writes)))
     }
 
     pub(in crate::servers) fn refuse_dropped(&self, key: &Key) -> Result<(), Problem> {
         if self.dropped.contains(key) { Err(problem(ProblemCode::Invalid)) } else { Ok(()) }
     }
 
-    pub(super) fn wipe(&mut self, vps: VpsId, pool: &str) {
-        self.volumes.remove(&(vps, pool.to_owned()));
-        self.drafts.remove(&vps);
+    pub(super) fn wipe(&mut self, server: ServerId, pool: &str) {
+        self.volumes.remove(&(server, pool.to_owned()));
+        self.drafts.remove(&server);
     }
 
-    pub(super) fn forget(&mut self, vps: VpsId) {
-        self.volumes.retain(|key, _| key.0 != vps);
-        self.drafts.remove(&vps);
-        self.snapshots.retain(|key, _| key.1 != vps);
-        self.spools.retain(|key| key.1 != vps);
-        self.dropped.retain(|key| key.1 != vps);
+    pub(super) fn forget(&mut self, server: ServerId) {
+        self.volumes.retain(|key, _| key.0 != server);
+        self.drafts.remove(&server);
+        self.snapshots.retain(|key, _| key.1 != server);
+        self.spools.retain(|key| key.1 != server);
+        self.dropped.retain(|key| key.1 != server);
     }
 }

@@ -12,7 +12,7 @@ use super::world::{Side, World};
 
 impl World {
     pub(super) fn certify(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, vps) = choice.any_server(self)?;
+        let (side, server) = choice.any_server(self)?;
         let (directory, email) = ("https://ca.example.com".to_owned(), "ops@example.com".to_owned());
         let settings =
             AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
@@ -24,14 +24,14 @@ impl World {
         )
         .ok()?;
         let name = format!("sip{}.example.com", choice.prng.below(3));
-        let line = format!("certificate add {name} --for {}", vps.profile.name);
+        let line = format!("certificate add {name} --for {}", server.profile.name);
         self.ask(
             side,
             &line,
-            ComputeCommand::Certificate(CertificateCommand::Add(name.clone(), Some(vps.id))),
+            ComputeCommand::Certificate(CertificateCommand::Add(name.clone(), Some(server.id))),
         )
         .ok()?;
-        self.note_name((side, vps.id), name);
+        self.note_name((side, server.id), name);
         Some(())
     }
 

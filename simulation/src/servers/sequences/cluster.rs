@@ -9,11 +9,11 @@ use engine_protocol::{Claim, HookResult};
 use log_format::event::{
     Actor, DEFAULT_SIP_PORT, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Problem, ProblemCode, Text,
 };
-use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, VpsId};
+use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model, Rejection,
-    RemoteReport, Report, Vps, decide,
+    RemoteReport, Report, Server, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::routing::claims;
@@ -143,9 +143,9 @@ impl Cluster {
         self.site.engines.get_mut(&host)
     }
 
-    pub(super) fn store(&mut self, host: HostId, pool: &str, vps: VpsId) -> Result<&mut Store, Problem> {
+    pub(super) fn store(&mut self, host: HostId, pool: &str, server: ServerId) -> Result<&mut Store, Problem> {
         let engine = self.site.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.store(&mut self.site.ceph, pool, vps)
+        engine.store(&mut self.site.ceph, pool, server)
     }
 
     /// Adds a new host.
@@ -328,13 +328,13 @@ impl Cluster {
     }
 
     fn report_sip(&mut self) {
-        let is_news = |vps: &&Vps| {
+        let is_news = |server: &&Server| {
             self.site.phones.speaks_sip
-                && self.follows(vps.place.host)
-                && self.state().sip_port(vps.id).is_none()
+                && self.follows(server.place.host)
+                && self.state().sip_port(server.id).is_none()
         };
         for (host, id) in
-            Vec::from_iter(self.state().servers().filter(is_news).map(|vps| (vps.place.host, vps.id)))
+            Vec::from_iter(self.state().servers().filter(is_news).map(|server| (server.place.host, server.id)))
         {
             self.report_from(host, Report::SipAnswered(id, DEFAULT_SIP_PORT));
         }

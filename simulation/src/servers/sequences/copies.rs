@@ -3,7 +3,7 @@
 use log_format::event::{
     Dataset, Destination, FailoverMode, PoolChange, PoolRef, Repository, Retention, Schedule, SnapshotPurpose,
 };
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
 
 use super::Exemption;
@@ -93,7 +93,7 @@ impl World {
         let point =
             choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Replica(_)))?;
         let command = match choice.chance(500) {
-            true => ComputeCommand::RestoreTestOnHost(point.vps, point.place.host),
+            true => ComputeCommand::RestoreTestOnHost(point.server, point.place.host),
             false => ComputeCommand::RestoreTest(point.id),
         };
         self.ask(Side::Source, &format!("server drill {}", describe(&point)), command).ok()
@@ -105,7 +105,7 @@ impl World {
             (format!("server points --remove {}", describe(&point)), self.contents(Side::Source, &point));
         self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id)).ok()?;
         self.give_up(data.as_slice(), None);
-        self.exempt_moves(Some(point.vps), Exemption::CopiesChanged);
+        self.exempt_moves(Some(point.server), Exemption::CopiesChanged);
         Some(())
     }
 
@@ -167,12 +167,12 @@ impl World {
 
     /// The source's servers of which the site has a point and that it does not run. Of several with
     /// one name, the newest comes first.
-    fn points_at_site(&self) -> Vec<(String, VpsId)> {
+    fn points_at_site(&self) -> Vec<(String, ServerId)> {
         let state = self.site.state();
-        let waiting = state.servers_of_source(SOURCE).filter(|(id, _)| state.vps(*id).is_none());
+        let waiting = state.servers_of_source(SOURCE).filter(|(id, _)| state.server(*id).is_none());
         let mut newest = Vec::from_iter(waiting.filter_map(|(id, _)| state.points_from_site(id).next_back()));
         newest.sort_by_key(|point| (state.spec_at_source(point).name, std::cmp::Reverse(point.taken_at)));
-        newest.into_iter().map(|point| (state.spec_at_source(point).name, point.vps)).collect()
+        newest.into_iter().map(|point| (state.spec_at_source(point).name, point.server)).collect()
     }
 
     pub(super) fn take_over_all(&mut self, choice: &mut Choice) -> Option<()> {
@@ -183,7 +183,7 @@ impl World {
         }
         all.retain(|(_, id)| messages::is_among_all(self.site.state(), *id));
         all.dedup_by_key(|(name, _)| name.clone());
-        let present = Vec::from_iter(self.site.state().servers().map(|vps| vps.id));
+        let present = Vec::from_iter(self.site.state().servers().map(|server| server.id));
         for (name, id) in all {
             if self.take_over_at_site(&format!("--all: {name}"), id, None).is_some() {
                 self.check_takeover_of_all(id, &present);
@@ -198,7 +198,7 @@ impl World {
         self.take_over_at_site(&name, id, oldest.map(|point| point.id))
     }
 
-    pub(super) fn take_over_at_site(&mut self, words: &str, id: VpsId, point: Option<RecoveryPointId>) -> Option<()> {
+    pub(super) fn take_over_at_site(&mut self, words: &str, id: ServerId, point: Option<RecoveryPointId>) -> Option<()> {
         let command = ComputeCommand::Remote(RemoteCommand::TakeOver(id, point));
         self.ask(Side::Site, &format!("site takeover main {words}"), command).ok()?;
         self.note_takeover_at_site(id);
@@ -212,8 +212,8 @@ impl World {
         }
         self.follow_site();
         let state = self.source.state();
-        let away = state.servers().filter(|vps| state.taken_over_by(vps.id).is_some());
-        let mut away = Vec::from_iter(away.map(|vps| (vps.profile.name.clone(), vps.id)));
+        let away = state.servers().filter(|server| state.taken_over_by(server.id).is_some());
+        let mut away = Vec::from_iter(away.map(|server| (server.profile.name.clone(), server.id)));
         away.sort();
         let to = choice.host(self, |_| true).filter(|_| choice.chance(300));
         for (name, id) in away.into_iter().take(if choice.chance(600) { usize::MAX } else { 1 }) {

@@ -52,7 +52,7 @@ impl World {
     }
 
     pub(super) fn busy_host(&self, choice: &mut Choice) -> Option<HostId> {
-        choice.host(self, |host| self.source.state().servers().any(|vps| vps.place.host == host))
+        choice.host(self, |host| self.source.state().servers().any(|server| server.place.host == host))
     }
 
     pub(super) fn power_off(&mut self, choice: &mut Choice) -> Option<()> {
@@ -104,7 +104,7 @@ impl World {
     }
 
     pub(super) fn break_pool(&mut self, choice: &mut Choice) -> Option<()> {
-        let place = choice.server(self, Side::Source, |vps| vps.is_on)?.place;
+        let place = choice.server(self, Side::Source, |server| server.is_on)?.place;
         self.note_fault(&format!("the pool {} of h{} breaks", place.pool, place.host));
         self.source.machines.get_mut(&place.host)?.faults.insert(HostFault::Pool(place.pool));
         Some(())
@@ -181,7 +181,7 @@ impl World {
 
     pub(super) fn remove_host(&mut self, choice: &mut Choice) -> Option<()> {
         let host =
-            choice.host(self, |host| self.source.state().servers().all(|vps| vps.place.host != host))?;
+            choice.host(self, |host| self.source.state().servers().all(|server| server.place.host != host))?;
         self.remove_named_host(host)
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine_protocol::{Fence, Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
-use log_format::ids::{ClusterId, HostId, JobId, PairingId, SecretId, VpsId};
+use log_format::ids::{ClusterId, HostId, JobId, PairingId, SecretId, ServerId};
 use projections::decide::{
     ComputeCommand, FoundRecoveryPoint, NewInvitation, Pairing, RemoteCommand, RemoteReport, SourceChange,
 };
@@ -36,8 +36,8 @@ pub(super) struct Link {
 }
 
 /// Turns a server's id at the source into that at the site, and back.
-pub(super) fn other_id(id: VpsId) -> VpsId {
-    VpsId::new((u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes())
+pub(super) fn other_id(id: ServerId) -> ServerId {
+    ServerId::new((u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes())
 }
 
 pub(super) const fn secret() -> Sealed {
@@ -88,7 +88,7 @@ impl World {
         self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
         for (host, site) in Vec::from_iter(self.source.site.outside.questions.keys().cloned()) {
             let taken = self.site.state().taken_from(SOURCE).filter(|_| self.reaches_site(host));
-            let taken = taken.map(|vps| other_id(vps.id)).collect();
+            let taken = taken.map(|server| other_id(server.id)).collect();
             self.source.site.outside.questions.insert((host, site), Some(taken));
         }
         let waiting = self.source.site.outside.steps.iter().filter(|(_, result)| result.is_none());
@@ -121,7 +121,7 @@ impl World {
             let (site, open, done) = (SOURCE.to_owned(), open.clone(), done.clone());
             drop(self.site.report(RemoteReport::Failbacks { site, open, done }));
         }
-        let taken = self.site.state().taken_from(SOURCE).map(|vps| other_id(vps.id)).collect();
+        let taken = self.site.state().taken_from(SOURCE).map(|server| other_id(server.id)).collect();
         let taken_over = is_up.then_some(taken).ok_or_else(|| problem(ProblemCode::TargetUnreachable));
         drop(self.source.report(RemoteReport::SiteAnswered { site: SITE.to_owned(), reported: told, taken_over }));
         if is_up {
@@ -187,18 +187,18 @@ impl World {
         if self.source.follows(host) {
             self.tell_site(Some(manifest.id));
         }
-        let (pool, vps) = (&transfer.from_pool, transfer.fence.vps);
-        let data = self.source.store(host, pool, vps)?.snapshot(pool, vps, transfer.point)?;
+        let (pool, server) = (&transfer.from_pool, transfer.fence.server);
+        let data = self.source.store(host, pool, server)?.snapshot(pool, server, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
-        let (copy, site) = (Box::new(FoundRecoveryPoint { vps: other_id(copy.vps), ..copy }), SOURCE.to_owned());
+        let (copy, site) = (Box::new(FoundRecoveryPoint { server: other_id(copy.server), ..copy }), SOURCE.to_owned());
         self.site
             .report(RemoteReport::Offered { site: site.clone(), copy: copy.clone(), store, keep })
             .map_err(refused)?;
-        let own = self.site.state().source_server(copy.vps).cloned().ok_or_else(missing)?;
+        let own = self.site.state().source_server(copy.server).cloned().ok_or_else(missing)?;
         if let Some((point, place)) = own.expected.filter(|(point, _)| *point == copy.point) {
             let engine = self.site.engine(place.host).ok_or_else(missing)?;
-            engine.admit(Fence { vps: copy.vps, epoch: own.epoch })?;
-            engine.disk.snapshots.insert((place.pool, copy.vps, point), data);
+            engine.admit(Fence { server: copy.server, epoch: own.epoch })?;
+            engine.disk.snapshots.insert((place.pool, copy.server, point), data);
         }
         self.site.report(RemoteReport::Received { site, copy, answers_sip: true, keep }).map_err(refused)?;
         Ok(sent())
@@ -210,17 +210,17 @@ impl World {
         transfer: &TransferRequest,
         is_last: bool,
     ) -> Result<Option<Output>, Problem> {
-        let (vps, point) = (other_id(transfer.fence.vps), transfer.point);
+        let (server, point) = (other_id(transfer.fence.server), transfer.point);
         self.site
-            .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), vps, point, is_last })
+            .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), server, point, is_last })
             .map_err(refused)?;
         let state = self.site.state();
-        let taken = state.vps(vps).and_then(|own| state.point(vps, point, &own.place));
+        let taken = state.server(server).and_then(|own| state.point(server, point, &own.place));
         let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
         let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.admit(transfer.fence)?;
-        let store = self.source.store(host, &transfer.to_pool, transfer.fence.vps)?;
-        store.snapshots.insert((transfer.to_pool.clone(), transfer.fence.vps, point), data);
+        let store = self.source.store(host, &transfer.to_pool, transfer.fence.server)?;
+        store.snapshots.insert((transfer.to_pool.clone(), transfer.fence.server, point), data);
         self.hear_of_power_at_site();
         Ok(Some(sent()))
     }

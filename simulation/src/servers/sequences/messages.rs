@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::RunConfig;
-use log_format::event::{BackupExclusion, Country, HomeCountry, RecoveryPoint, Trunks, VpsOption};
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::event::{BackupExclusion, Country, HomeCountry, RecoveryPoint, Trunks, ServerOption};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{
     Compute, ComputeCommand, NewClone, NewImport, NewRestore, IncomingServer, NicRequest, RemoteCommand,
-    RemoteReport, Trusted, VpsChange,
+    RemoteReport, Trusted, ServerChange,
 };
 
 use super::link::{SITE, SOURCE};
@@ -16,7 +16,7 @@ use super::world::World;
 
 impl World {
     /// Tells the site the state of one server, or of all.
-    pub(super) fn tell_site(&mut self, only: Option<VpsId>) {
+    pub(super) fn tell_site(&mut self, only: Option<ServerId>) {
         let (state, accounts) = (self.source.state(), self.source.model.accounts());
         let servers = state.sent_to(SITE).iter().filter(|id| only.is_none_or(|only| only == **id));
         let told = servers.map(|id| state.report_for_sites(accounts, *id)).collect();
@@ -39,7 +39,7 @@ pub(super) fn is_announced(state: &Compute, point: &RecoveryPoint) -> bool {
 }
 
 /// Whether `site takeover --all` starts a server.
-pub(super) fn is_among_all(state: &Compute, id: VpsId) -> bool {
+pub(super) fn is_among_all(state: &Compute, id: ServerId) -> bool {
     state.reason_to_leave_out(id).is_none()
 }
 
@@ -47,7 +47,7 @@ pub(super) fn is_among_all(state: &Compute, id: VpsId) -> bool {
 #[derive(Default)]
 pub(super) struct Question {
     pub(super) points: BTreeSet<RecoveryPointId>,
-    pub(super) volumes: BTreeSet<VpsId>,
+    pub(super) volumes: BTreeSet<ServerId>,
     /// Datasets, jobs and images.
     pub(super) names: BTreeSet<String>,
 }
@@ -63,8 +63,8 @@ pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
     }
 }
 
-pub(super) fn has_trunks(options: &[VpsOption]) -> bool {
-    VpsOption::trunks(options).is_none_or(|trunks| *trunks == Trunks::On)
+pub(super) fn has_trunks(options: &[ServerOption]) -> bool {
+    ServerOption::trunks(options).is_none_or(|trunks| *trunks == Trunks::On)
 }
 
 /// Whether a running server registers its trunks.
@@ -72,17 +72,17 @@ pub(super) fn registers(definition: &RunConfig) -> bool {
     definition.card.is_some() && has_trunks(&definition.options)
 }
 
-pub(super) fn set_trunks(id: VpsId, is_on: bool) -> ComputeCommand {
+pub(super) fn set_trunks(id: ServerId, is_on: bool) -> ComputeCommand {
     let trunks = if is_on { Trunks::On } else { Trunks::Off };
-    ComputeCommand::Change(id, VpsChange::default(), vec![VpsOption::Trunks(trunks)])
+    ComputeCommand::Change(id, ServerChange::default(), vec![ServerOption::Trunks(trunks)])
 }
 
-pub(super) fn restrict(id: VpsId) -> ComputeCommand {
-    let home = VpsOption::HomeCountry(HomeCountry(Country::read("DE")));
-    ComputeCommand::Change(id, VpsChange::default(), vec![VpsOption::HomeOnly(true), home])
+pub(super) fn restrict(id: ServerId) -> ComputeCommand {
+    let home = ServerOption::HomeCountry(HomeCountry(Country::read("DE")));
+    ComputeCommand::Change(id, ServerChange::default(), vec![ServerOption::HomeOnly(true), home])
 }
 
-pub(super) fn clone(original: VpsId, name: String, with_trunks: bool) -> ComputeCommand {
+pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> ComputeCommand {
     let (card, exclusion) = (NicRequest::default(), BackupExclusion::Never);
     ComputeCommand::Clone(NewClone {
         original,
@@ -121,11 +121,11 @@ pub(super) fn restore(
     }
 }
 
-pub(super) fn import(new: IncomingServer, original: VpsId, with_trunks: bool) -> ComputeCommand {
+pub(super) fn import(new: IncomingServer, original: ServerId, with_trunks: bool) -> ComputeCommand {
     let import = NewImport { new, host: None, pool: None, original: Some(original), with_trunks };
     ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
 }
 
-pub(super) fn fail_back(id: VpsId, to: Option<HostId>) -> ComputeCommand {
+pub(super) fn fail_back(id: ServerId, to: Option<HostId>) -> ComputeCommand {
     ComputeCommand::Remote(to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo(id, to)))
 }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use log_format::event::{BridgeState, Forward, PortRange, Protocol, VpsNetwork};
+use log_format::event::{BridgeState, Forward, PortRange, Protocol, ServerNetwork};
 use projections::decide::{ComputeCommand, NewRouting, PortsChange, Report, RoutingCommand};
 
 use super::rules::CLOSABLE;
@@ -17,7 +17,7 @@ fn hook(choice: &mut Choice) -> Option<String> {
 }
 
 impl World {
-    fn add_routed(&mut self, side: Side, network: VpsNetwork, on_move: Option<String>) -> Option<()> {
+    fn add_routed(&mut self, side: Side, network: ServerNetwork, on_move: Option<String>) -> Option<()> {
         let line = format!(
             "network add {} --routed --on-move '{}'",
             network.name,
@@ -32,7 +32,7 @@ impl World {
         self.ask(side, &line, ComputeCommand::Routing(add)).ok()
     }
 
-    fn remove_lan(&mut self, side: Side) -> Option<VpsNetwork> {
+    fn remove_lan(&mut self, side: Side) -> Option<ServerNetwork> {
         let lan = self.state(side).network("lan")?.clone();
         self.ask(side, "network remove lan", ComputeCommand::RemoveNetwork(lan.name.clone()))
             .ok()
@@ -53,7 +53,7 @@ impl World {
         }
         let (name, bridge) = ("public".to_owned(), "pal-public".to_owned());
         let public =
-            VpsNetwork { name, bridge, range: PUBLIC.into(), gateway: [169, 254, 1, 1].into(), ..lan };
+            ServerNetwork { name, bridge, range: PUBLIC.into(), gateway: [169, 254, 1, 1].into(), ..lan };
         self.add_routed(Side::Source, public, hook(choice))
     }
 
@@ -67,53 +67,53 @@ impl World {
 
     pub(super) fn forward(&mut self, choice: &mut Choice) -> Option<()> {
         self.source.state().network_with(PUBLIC)?;
-        let vps =
-            choice.server(self, Side::Source, |vps| self.source.state().forwards_of(vps.id).is_none())?;
+        let server =
+            choice.server(self, Side::Source, |server| self.source.state().forwards_of(server.id).is_none())?;
         let ports = PortRange::single(5_060 + u16::from(choice.prng.bytes::<1>()[0] % 16));
         let forward = Forward { protocol: Protocol::Udp, ports, to_port: 5_060 };
-        let line = format!("server forward add {} {forward} --to-port 5060 --at {PUBLIC}", vps.profile.name);
+        let line = format!("server forward add {} {forward} --to-port 5060 --at {PUBLIC}", server.profile.name);
         self.ask(
             Side::Source,
             &line,
-            ComputeCommand::Routing(RoutingCommand::AddForward(vps.id, forward, Some(PUBLIC))),
+            ComputeCommand::Routing(RoutingCommand::AddForward(server.id, forward, Some(PUBLIC))),
         )
         .ok()?;
-        self.note_forwards(vps.id);
+        self.note_forwards(server.id);
         Some(())
     }
 
     pub(super) fn move_forwards(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice
-            .server(self, Side::Source, |vps| vps.forwards().or(vps.lost.forwards.as_ref()).is_some())?;
+        let server = choice
+            .server(self, Side::Source, |server| server.forwards().or(server.lost.forwards.as_ref()).is_some())?;
         let at = choice.chance(300).then_some(PUBLIC);
         let line = format!(
             "server forward move {}{}",
-            vps.profile.name,
+            server.profile.name,
             at.map(|at| format!(" --at {at}")).unwrap_or_default()
         );
-        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::MoveForwards(vps.id, at)))
+        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::MoveForwards(server.id, at)))
             .ok()?;
-        self.note_forwards(vps.id);
+        self.note_forwards(server.id);
         Some(())
     }
 
     pub(super) fn close_port(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |_| true)?;
+        let server = choice.server(self, Side::Source, |_| true)?;
         let port = choice.among(CLOSABLE.first..=CLOSABLE.last, |port| *port)?;
         let change =
             PortsChange { close: vec![(Protocol::Tcp, PortRange::single(port))], ..PortsChange::default() };
-        let line = format!("server ports {} --close {port}/tcp --confirm", vps.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::ChangePorts(vps.id, change)))
+        let line = format!("server ports {} --close {port}/tcp --confirm", server.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::ChangePorts(server.id, change)))
             .ok()?;
-        self.note_closed_port((Side::Source, vps.id), port);
+        self.note_closed_port((Side::Source, server.id), port);
         Some(())
     }
 
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
-        let (vps, own) = choice.among(self.source.state().forwards(), |(vps, _)| vps.profile.name.clone())?;
+        let (server, own) = choice.among(self.source.state().forwards(), |(server, _)| server.profile.name.clone())?;
         let forward = *own.outside.forwards.first()?;
-        let line = format!("server forward remove {} {forward}", vps.profile.name);
-        let (id, remove) = (vps.id, RoutingCommand::RemoveForward(vps.id, forward.protocol, forward.ports));
+        let line = format!("server forward remove {} {forward}", server.profile.name);
+        let (id, remove) = (server.id, RoutingCommand::RemoveForward(server.id, forward.protocol, forward.ports));
         self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()?;
         self.note_forwards(id);
         Some(())

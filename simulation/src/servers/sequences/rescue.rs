@@ -2,8 +2,8 @@
 //! server runs at the source again.
 
 use log_format::event::{RecoveryPoint, SnapshotPurpose};
-use log_format::ids::VpsId;
-use projections::decide::{ComputeCommand, NicRequest, Vps};
+use log_format::ids::ServerId;
+use projections::decide::{ComputeCommand, NicRequest, Server};
 
 use super::cluster::Power;
 use super::link::{SITE_HOST, SOURCE, other_id};
@@ -29,7 +29,7 @@ impl World {
             self.come_to_rest();
         }
         let mut wanted =
-            Vec::from_iter(self.source.state().servers().filter(|vps| self.is_wanted(vps)).map(|vps| vps.id));
+            Vec::from_iter(self.source.state().servers().filter(|server| self.is_wanted(server)).map(|server| server.id));
         wanted.sort_by_key(|id| self.name((Side::Source, *id)));
         for _ in 0..MOST_ROUNDS {
             wanted.retain(|id| !self.runs_at_home(*id));
@@ -46,9 +46,9 @@ impl World {
         Some(())
     }
 
-    fn is_wanted(&self, vps: &Vps) -> bool {
-        let (here, there) = ((Side::Source, vps.id), (Side::Site, other_id(vps.id)));
-        let desired_power = if self.source.state().taken_over_by(vps.id).is_some() {
+    fn is_wanted(&self, server: &Server) -> bool {
+        let (here, there) = ((Side::Source, server.id), (Side::Site, other_id(server.id)));
+        let desired_power = if self.source.state().taken_over_by(server.id).is_some() {
             self.desired_power_of(there)
         } else {
             self.desired_power_of(here)
@@ -56,23 +56,23 @@ impl World {
         desired_power == DesiredPower::On && !self.is_suspended(here) && !self.is_deleted(here)
     }
 
-    fn runs_at_home(&self, id: VpsId) -> bool {
+    fn runs_at_home(&self, id: ServerId) -> bool {
         let engine =
-            self.vps((Side::Source, id)).and_then(|vps| self.source.site.engines.get(&vps.place.host));
+            self.server((Side::Source, id)).and_then(|server| self.source.site.engines.get(&server.place.host));
         engine.is_some_and(|engine| engine.is_plugged_in(id, self.now))
     }
 
     /// Does the next thing that alerts and refusals advise. Returns the server that is to run then;
     /// `None`: no copy of it is left.
-    fn follow_advice(&mut self, id: VpsId) -> Option<VpsId> {
+    fn follow_advice(&mut self, id: ServerId) -> Option<ServerId> {
         let state = self.source.state();
-        let Some(vps) = state.vps(id).cloned() else { return self.restore_deleted(id) };
+        let Some(server) = state.server(id).cloned() else { return self.restore_deleted(id) };
         if state.taken_over_by(id).is_some() {
-            self.fetch_back(&vps);
-        } else if self.source.follows(vps.place.host) {
-            self.start_at_home(&vps)?;
+            self.fetch_back(&server);
+        } else if self.source.follows(server.place.host) {
+            self.start_at_home(&server)?;
         } else if let Some(target) =
-            state.best_recovery(&vps).map(|at| (at.host, at.point.map(|point| point.id)))
+            state.best_recovery(&server).map(|at| (at.host, at.point.map(|point| point.id)))
         {
             if self.take_over_from(id, target, false).is_err_and(|advice| advice.contains("--force")) {
                 drop(self.take_over_from(id, target, true));
@@ -83,15 +83,15 @@ impl World {
             let is_there = self.link.up_since.is_some()
                 && self.site.state().servers_of_source(SOURCE).any(|(own, _)| own == other_id(id));
             self.site.state().points_from_site(other_id(id)).next().filter(|_| is_there)?;
-            self.take_over_at_site(&vps.profile.name, other_id(id), None);
+            self.take_over_at_site(&server.profile.name, other_id(id), None);
         }
         Some(id)
     }
 
-    fn fetch_back(&mut self, vps: &Vps) {
-        let name = &vps.profile.name;
+    fn fetch_back(&mut self, server: &Server) {
+        let name = &server.profile.name;
         let Err(advice) =
-            self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(vps.id))
+            self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(server.id))
         else {
             return;
         };
@@ -101,36 +101,36 @@ impl World {
             drop(self.ask(
                 Side::Source,
                 &format!("site failback offsite {name}"),
-                messages::fail_back(vps.id, None),
+                messages::fail_back(server.id, None),
             ));
         }
     }
 
     /// Starts a server whose host answers. One that a failed rollback has left without a volume is
     /// rolled back again.
-    fn start_at_home(&mut self, vps: &Vps) -> Option<()> {
-        let (server, name) = ((Side::Source, vps.id), &vps.profile.name);
-        if self.volume(server, vps.place.host).is_none() {
+    fn start_at_home(&mut self, server_record: &Server) -> Option<()> {
+        let (server, name) = ((Side::Source, server_record.id), &server_record.profile.name);
+        if self.volume(server, server_record.place.host).is_none() {
             let is_usable = |point: &&RecoveryPoint| {
                 self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()
             };
-            let point = self.source.state().points_of(vps.id).iter().rfind(is_usable)?.id;
+            let point = self.source.state().points_of(server_record.id).iter().rfind(is_usable)?.id;
             drop(self.ask(Side::Source, &format!("server rollback {name}"), ComputeCommand::Rollback(point)));
         }
-        if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(vps.id)).is_ok() {
+        if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(server_record.id)).is_ok() {
             self.desired_power(server, DesiredPower::On);
         }
         Some(())
     }
 
-    fn newest_backup(&self, id: VpsId) -> Option<RecoveryPoint> {
+    fn newest_backup(&self, id: ServerId) -> Option<RecoveryPoint> {
         let is_usable = |point: &&RecoveryPoint| {
             matches!(point.purpose, SnapshotPurpose::Backup(_)) && self.contents(Side::Source, point).is_some()
         };
         self.source.state().points_of(id).iter().rfind(is_usable).cloned()
     }
 
-    fn restore_deleted(&mut self, id: VpsId) -> Option<VpsId> {
+    fn restore_deleted(&mut self, id: ServerId) -> Option<ServerId> {
         let point = self.newest_backup(id)?;
         for host in self.source.members() {
             if self.source.state().is_draining(host) {

@@ -51,7 +51,7 @@ impl World {
 
     /// A stranger's pool may be mounted without `storage adopt`, which would tell of its volumes.
     fn adopt(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
-        let known = Vec::from_iter(self.source.state().servers().map(|vps| vps.id));
+        let known = Vec::from_iter(self.source.state().servers().map(|server| server.id));
         let engine = self.source.engine(host)?;
         engine.is_unmounted = false;
         if is_new_member {
@@ -62,7 +62,7 @@ impl World {
         self.note_fault(&format!("h{host} has its pool again"));
         (0..8).for_each(|_| self.pass());
         for (id, pool) in volumes.into_iter().filter(|_| !is_new_member || choice.chance(400)) {
-            if self.vps((Side::Source, id)).is_some_and(|vps| vps.place.host != host) {
+            if self.server((Side::Source, id)).is_some_and(|server| server.place.host != host) {
                 let line = format!("storage adopt finds a volume of {}", self.name((Side::Source, id)));
                 drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind(PoolRef { host, pool }, id)));
             }
@@ -74,13 +74,13 @@ impl World {
     pub(super) fn renumber(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |_| true).filter(|host| self.source.follows(*host))?;
         let old = *self.source.views.hosts.get(host)?.addresses.first()?;
-        let may_forward = |vps: &_| self.source.state().inside_address(vps).is_some();
-        if let Some(vps) = choice.server(self, Side::Source, may_forward).filter(may_forward) {
+        let may_forward = |server: &_| self.source.state().inside_address(server).is_some();
+        if let Some(server) = choice.server(self, Side::Source, may_forward).filter(may_forward) {
             let forward =
                 Forward { protocol: Protocol::Udp, ports: PortRange::single(5_080), to_port: 5_060 };
             let (line, add) = (
-                format!("server forward add {} --at {old}", vps.profile.name),
-                RoutingCommand::AddForward(vps.id, forward, Some(old)),
+                format!("server forward add {} --at {old}", server.profile.name),
+                RoutingCommand::AddForward(server.id, forward, Some(old)),
             );
             drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
         }
@@ -108,12 +108,12 @@ impl World {
     /// Without a deleted server, a person deletes the wrong one first.
     pub(super) fn undelete(&mut self, choice: &mut Choice) -> Option<()> {
         if self.source.state().kept_servers().next().is_none() {
-            let vps = choice.server(self, Side::Source, |_| true)?;
-            self.delete_server((Side::Source, vps.id)).ok()?;
+            let server = choice.server(self, Side::Source, |_| true)?;
+            self.delete_server((Side::Source, server.id)).ok()?;
             (0..8 + choice.prng.below(40)).for_each(|_| self.pass());
         }
-        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.vps.profile.name.clone())?;
-        let (id, then) = (kept.vps.id, kept.vps.profile.clone());
+        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone())?;
+        let (id, then) = (kept.server.id, kept.server.profile.clone());
         let is_taken = self.source.state().named(&then.name).is_some();
         let new = self.free_name(Side::Source, choice).filter(|_| is_taken || choice.chance(200));
         let name = new.clone().unwrap_or_else(|| then.name.clone());
@@ -140,11 +140,11 @@ impl World {
     }
 
     pub(super) fn purge(&mut self, choice: &mut Choice) -> Option<()> {
-        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.vps.profile.name.clone());
-        let vps =
-            kept.map(|kept| kept.vps.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
-        let (server, line) = ((Side::Source, vps.id), format!("server remove {} --purge", vps.profile.name));
-        self.ask(Side::Source, &line, ComputeCommand::Purge(vps.id)).ok()?;
+        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone());
+        let server_record =
+            kept.map(|kept| kept.server.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
+        let (server, line) = ((Side::Source, server_record.id), format!("server remove {} --purge", server_record.profile.name));
+        self.ask(Side::Source, &line, ComputeCommand::Purge(server_record.id)).ok()?;
         // The site has heard of an earlier deletion already.
         if self.is_deleted(server) {
             self.give_up_with_server(server, false);

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::{AllowedAddress, ComputeEvent, Event, JobKind, JobOutcome};
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use projections::decide::Job;
 
 use self::forecasts::Forecast;
@@ -30,7 +30,7 @@ use super::writes::{Write, Writes};
 use super::{Check, Exemption, Verdict};
 
 /// A server that runs on a host.
-type Guest = (Side, HostId, VpsId);
+type Guest = (Side, HostId, ServerId);
 
 /// What people have asked for and what servers have written, apart from what the logs say.
 #[derive(Default)]
@@ -42,9 +42,9 @@ pub(super) struct Judge {
     /// What each server's own volume last held.
     newest: BTreeMap<ServerKey, Write>,
     /// The newest write of each server of the shared pool.
-    in_ceph: BTreeMap<VpsId, Write>,
+    in_ceph: BTreeMap<ServerId, Write>,
     /// What each server of the source held when its deletion took a snapshot.
-    at_deletion: BTreeMap<VpsId, Write>,
+    at_deletion: BTreeMap<ServerId, Write>,
     /// When each host of the source last had a fault other than that of a pool.
     troubled_at: BTreeMap<HostId, Duration>,
     /// The running servers, each with the excuse that it has for being there twice.
@@ -62,13 +62,13 @@ pub(super) struct Judge {
     /// The servers of customers whose removal a person has confirmed.
     given_up: BTreeSet<ServerKey>,
     /// The site's servers that must not run because of their state at the source.
-    barred: BTreeSet<VpsId>,
+    barred: BTreeSet<ServerId>,
     /// The site's servers that became its own when a pairing ended. Their source has no say.
-    kept_by_site: BTreeSet<VpsId>,
+    kept_by_site: BTreeSet<ServerId>,
     /// When each server of the source last got another state or another address.
-    changed_at: BTreeMap<VpsId, Duration>,
+    changed_at: BTreeMap<ServerId, Duration>,
     /// The source's servers that the site runs, and since when.
-    taken: BTreeMap<VpsId, Duration>,
+    taken: BTreeMap<ServerId, Duration>,
     /// The trunk's account of each server, named after the first server that had it.
     accounts: BTreeMap<ServerKey, (ServerKey, Duration)>,
     /// The first server that had each server's data, before any restore, import or takeover.
@@ -79,9 +79,9 @@ pub(super) struct Judge {
     shared: BTreeSet<(Side, AllowedAddress)>,
     /// The data that a rollback or a failback has given each server, and the jobs that have tried
     /// to copy it since.
-    replaced: BTreeMap<VpsId, (Write, BTreeSet<String>)>,
+    replaced: BTreeMap<ServerId, (Write, BTreeSet<String>)>,
     /// The last write that was copied before a server got an earlier disk back.
-    ahead_of_disk: BTreeMap<VpsId, Write>,
+    ahead_of_disk: BTreeMap<ServerId, Write>,
     /// How many hosts had a recovery point when each open move began, and why fewer may remain.
     moves: BTreeMap<JobId, (usize, Option<Exemption>)>,
     /// What `readiness` said before the last death, until something else happens.
@@ -111,7 +111,7 @@ impl World {
                 let Event::Compute(event) = event else { continue };
                 if let ComputeEvent::JobStarted(started) = &*event {
                     self.state(side).job(started.job).cloned().inspect(|job| self.job_has_started(side, job));
-                } else if let (ComputeEvent::VpsUndeleted(back), Side::Source) = (&*event, side) {
+                } else if let (ComputeEvent::ServerUndeleted(back), Side::Source) = (&*event, side) {
                     self.note_undeletion(back.subject.id);
                 } else if let ComputeEvent::JobEnded(ended) = &*event {
                     self.state(side)
@@ -124,7 +124,7 @@ impl World {
     }
 
     fn job_has_started(&mut self, side: Side, job: &Job) {
-        let Some(id) = job.vps() else { return };
+        let Some(id) = job.server() else { return };
         if matches!(job.work, JobKind::Takeover { is_forced: true, .. }) {
             self.judge
                 .guests

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use log_format::event::{DefaultsFollowed, Destination, JobKind, Schedule, Selection, SnapshotPurpose};
-use projections::decide::{ComputeCommand, IdleWork, Job, VpsChange};
+use projections::decide::{ComputeCommand, IdleWork, Job, ServerChange};
 
 use super::Exemption;
 use super::cluster::Power;
@@ -28,12 +28,12 @@ impl World {
     }
 
     pub(super) fn set_safety(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |_| true)?;
+        let server = choice.server(self, Side::Source, |_| true)?;
         let option = users::safety(&mut choice.prng, self.source.state())?;
-        let line = format!("server set {} {option:?}", vps.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option]))
+        let line = format!("server set {} {option:?}", server.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::Change(server.id, ServerChange::default(), vec![option]))
             .ok()?;
-        self.exempt_moves(Some(vps.id), Exemption::CopiesChanged);
+        self.exempt_moves(Some(server.id), Exemption::CopiesChanged);
         Some(())
     }
 
@@ -51,19 +51,19 @@ impl World {
     }
 
     pub(super) fn copy_now(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |_| true)?;
+        let server = choice.server(self, Side::Source, |_| true)?;
         let (verb, command) = match choice.chance(600) {
-            true => ("copy", ComputeCommand::Replicate(vps.id)),
-            false => ("backup", ComputeCommand::BackUp(vps.id)),
+            true => ("copy", ComputeCommand::Replicate(server.id)),
+            false => ("backup", ComputeCommand::BackUp(server.id)),
         };
-        self.ask(Side::Source, &format!("server {verb} {}", vps.profile.name), command).ok()
+        self.ask(Side::Source, &format!("server {verb} {}", server.profile.name), command).ok()
     }
 
     /// A server gets so much data that a full copy of it takes minutes.
     pub(super) fn grow(&mut self, choice: &mut Choice) -> Option<()> {
-        let (vps, gigabytes) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&[2, 20])?);
-        self.source.site.sizes.insert(vps.id, gigabytes * 1_000_000_000);
-        self.note(&format!("{} grows to {gigabytes} GB", vps.profile.name));
+        let (server, gigabytes) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&[2, 20])?);
+        self.source.site.sizes.insert(server.id, gigabytes * 1_000_000_000);
+        self.note(&format!("{} grows to {gigabytes} GB", server.profile.name));
         Some(())
     }
 
@@ -71,7 +71,7 @@ impl World {
     pub(super) fn silence_target(&mut self, choice: &mut Choice) -> Option<()> {
         let state = self.source.state();
         let has_copies =
-            |host| state.servers().any(|vps| state.replicas(vps).any(|own| own.place.host == host));
+            |host| state.servers().any(|server| state.replicas(server).any(|own| own.place.host == host));
         let host = choice.host(self, has_copies).filter(|host| self.source.follows(*host))?;
         self.set_cut(host, true);
         (0..2 * choice.prng.pick(&[25, 120, 330])?).for_each(|_| self.pass());
@@ -81,14 +81,14 @@ impl World {
 
     /// The target of a large server is cut off until that server is being sent to another host.
     pub(super) fn replace_target(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |_| true)?;
-        let host = self.source.state().replicas(&vps).next()?.place.host;
+        let server = choice.server(self, Side::Source, |_| true)?;
+        let host = self.source.state().replicas(&server).next()?.place.host;
         self.source.follows(host).then_some(())?;
-        self.source.site.sizes.insert(vps.id, 20_000_000_000);
-        self.note(&format!("{} grows to 20 GB", vps.profile.name));
+        self.source.site.sizes.insert(server.id, 20_000_000_000);
+        self.note(&format!("{} grows to 20 GB", server.profile.name));
         let goes_elsewhere = |job: &Job| {
             matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
-                && job.vps() == Some(vps.id)
+                && job.server() == Some(server.id)
                 && job.work.target().is_some_and(|to| to.host != host)
         };
         self.set_cut(host, true);
@@ -101,7 +101,7 @@ impl World {
     }
 
     pub(super) fn balance(&mut self, _: &mut Choice) -> Option<()> {
-        let moves = self.source.state().balance().into_iter().map(|(vps, to, _)| (vps.id, to));
+        let moves = self.source.state().balance().into_iter().map(|(server, to, _)| (server.id, to));
         for (id, to) in Vec::from_iter(moves) {
             let line = format!("host balance: {} to h{to}", self.name((Side::Source, id)));
             drop(self.ask(Side::Source, &line, ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), 20)));

@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AllowedAddress, AllowedAddresses, BatchAction, BatchWork, EngineKind, GuestAccess, ImageOffer, Mac,
-    RecoveryPoint, PoolRef, Sealed, SnapshotPurpose, Source, UpdateCommand, VpsOption,
+    RecoveryPoint, PoolRef, Sealed, SnapshotPurpose, Source, UpdateCommand, ServerOption,
 };
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{
-    BatchCommand, ComputeCommand, IdleWork, NewImage, NewVps, IncomingServer, NicRequest, PartitionCommand, SYSTEM,
-    VpsChange,
+    BatchCommand, ComputeCommand, IdleWork, NewImage, NewServer, IncomingServer, NicRequest, PartitionCommand, SYSTEM,
+    ServerChange,
 };
 use projections::plan::manifests::Manifests;
 
@@ -20,7 +20,7 @@ use super::rules::DesiredPower;
 use super::steps::Choice;
 use super::world::{CUSTOMERS, ServerKey, Side, World};
 use crate::servers::engine::SHARED;
-use crate::servers::users::new_vps;
+use crate::servers::users::new_server;
 
 /// More would make a sequence slower, and a second step on the same server rarer.
 const MOST_SERVERS: usize = 5;
@@ -62,16 +62,16 @@ impl World {
 
     pub(super) fn create(&mut self, choice: &mut Choice) -> Option<()> {
         let name = self.free_name(Side::Source, choice)?;
-        self.create_from(new_vps(&name), choice)
+        self.create_from(new_server(&name), choice)
     }
 
     pub(super) fn create_machine(&mut self, choice: &mut Choice) -> Option<()> {
-        let new = new_vps(&self.free_name(Side::Source, choice)?);
+        let new = new_server(&self.free_name(Side::Source, choice)?);
         let source = Source::Image("/disk".to_owned());
-        self.create_from(NewVps { source, engine: Some(EngineKind::Qemu), may_emulate: true, ..new }, choice)
+        self.create_from(NewServer { source, engine: Some(EngineKind::Qemu), may_emulate: true, ..new }, choice)
     }
 
-    fn create_from(&mut self, new: NewVps, choice: &mut Choice) -> Option<()> {
+    fn create_from(&mut self, new: NewServer, choice: &mut Choice) -> Option<()> {
         let (host, card) = (choice.host(self, |host| self.source.follows(host))?, card(choice));
         let (name, partition) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
         let shared = PoolRef { host, pool: SHARED.to_owned() };
@@ -84,7 +84,7 @@ impl World {
             option("engine qemu", new.engine.is_some()),
             option("pool shared", pool.is_some())
         );
-        let new = NewVps { host, pool, partition: Some(partition.to_owned()), card, ..new };
+        let new = NewServer { host, pool, partition: Some(partition.to_owned()), card, ..new };
         let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
         let server = self.add(Side::Source, (&name, &line), command(new, Vec::new(), None))?;
         self.give_own_trunk(server);
@@ -92,18 +92,18 @@ impl World {
     }
 
     pub(super) fn clone_server(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, vps), with_trunks) = (choice.any_server(self)?, choice.chance(150));
+        let ((side, server_record), with_trunks) = (choice.any_server(self)?, choice.chance(150));
         let name = self.free_name(side, choice)?;
-        let line = format!("server clone {} {name}{}", vps.profile.name, option("with-trunks", with_trunks));
-        let server = self.add(side, (&name, &line), messages::clone(vps.id, name.clone(), with_trunks))?;
-        self.note_clone(server, (side, vps.id), with_trunks);
-        self.note_ports_of_copy(server, &vps.profile, Some((side, vps.id)));
+        let line = format!("server clone {} {name}{}", server_record.profile.name, option("with-trunks", with_trunks));
+        let server = self.add(side, (&name, &line), messages::clone(server_record.id, name.clone(), with_trunks))?;
+        self.note_clone(server, (side, server_record.id), with_trunks);
+        self.note_ports_of_copy(server, &server_record.profile, Some((side, server_record.id)));
         Some(())
     }
 
     pub(super) fn restore(&mut self, choice: &mut Choice) -> Option<()> {
         let side = if choice.chance(100) { Side::Site } else { Side::Source };
-        let point = choice.point(self, side, |point| self.state(side).vps(point.vps).is_none())?;
+        let point = choice.point(self, side, |point| self.state(side).server(point.server).is_none())?;
         let is_taken = self.state(side).named(&point.profile.name).is_some();
         let name = self
             .free_name(side, choice)
@@ -126,25 +126,25 @@ impl World {
         let (command, form) = messages::restore(point, name.clone(), card, with_trunks);
         let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
         let server = self.add(side, (&name, &line), command)?;
-        self.note_copy(server, (side, point.vps), &point.profile, with_trunks);
+        self.note_copy(server, (side, point.server), &point.profile, with_trunks);
         let is_found = self.state(side).facts(point).is_none_or(|facts| facts.is_found);
-        self.note_inherited_grants(server, (side, point.vps), is_found.then_some(&point.profile));
-        self.note_ports_of_copy(server, &point.profile, Some((side, point.vps)));
+        self.note_inherited_grants(server, (side, point.server), is_found.then_some(&point.profile));
+        self.note_ports_of_copy(server, &point.profile, Some((side, point.server)));
         self.give_up_left_behind(side, point);
         Some(server)
     }
 
     pub(super) fn export(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, vps) = choice.any_server(self)?;
-        let data = self.volume((side, vps.id), vps.place.host)?;
+        let (side, server) = choice.any_server(self)?;
+        let data = self.volume((side, server.id), server.place.host)?;
         self.ask(
             side,
-            &format!("server export {}", vps.profile.name),
-            ComputeCommand::Enter(vps.id, GuestAccess::Export(None)),
+            &format!("server export {}", server.profile.name),
+            ComputeCommand::Enter(server.id, GuestAccess::Export(None)),
         )
         .ok()?;
         self.archive =
-            Some((side, Manifests { compute: self.state(side), cluster: CLUSTER }.of_server(&vps), data));
+            Some((side, Manifests { compute: self.state(side), cluster: CLUSTER }.of_server(&server), data));
         Some(())
     }
 
@@ -157,7 +157,7 @@ impl World {
         let line =
             format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;
-        let place = self.vps(server)?.place.clone();
+        let place = self.server(server)?.place.clone();
         self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
         self.note_copy(server, (from, manifest.id), &spec, with_trunks);
         self.note_inherited_grants(server, (from, manifest.id), Some(&spec));
@@ -166,63 +166,63 @@ impl World {
     }
 
     pub(super) fn change(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, vps) = choice.any_server(self)?;
+        let (side, server) = choice.any_server(self)?;
         let mac = Mac([2, 0, 0, 0, 0, 1 + choice.prng.bytes::<1>()[0] % 3]);
         let (line, change) = match self.free_name(side, choice).filter(|_| choice.chance(400)) {
-            Some(name) => (format!("--name {name}"), VpsChange { name: Some(name), ..VpsChange::default() }),
+            Some(name) => (format!("--name {name}"), ServerChange { name: Some(name), ..ServerChange::default() }),
             None => (
                 format!("--mac {mac}"),
-                VpsChange { mac: Some(mac), is_live: choice.chance(500), ..VpsChange::default() },
+                ServerChange { mac: Some(mac), is_live: choice.chance(500), ..ServerChange::default() },
             ),
         };
         self.ask(
             side,
-            &format!("server set {} {line}", vps.profile.name),
-            ComputeCommand::Change(vps.id, change, Vec::new()),
+            &format!("server set {} {line}", server.profile.name),
+            ComputeCommand::Change(server.id, change, Vec::new()),
         )
         .ok()?;
-        self.note_change((side, vps.id));
+        self.note_change((side, server.id));
         Some(())
     }
 
     pub(super) fn allow_address(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, vps) = choice.any_server(self)?;
+        let (side, server) = choice.any_server(self)?;
         let mac = AllowedAddress::Mac(Mac([2, 0, 0, 0, 0, 1]));
         let one = if choice.chance(200) { mac } else { AllowedAddress::Range(address(choice).into()) };
         let allowed = AllowedAddresses(Vec::from_iter(Some(one).filter(|_| choice.chance(850))));
-        let line = format!("server set {} --allow-address '{allowed}'", vps.profile.name);
-        let options = vec![VpsOption::AllowedAddresses(allowed)];
-        self.ask(side, &line, ComputeCommand::Change(vps.id, VpsChange::default(), options)).ok()?;
-        self.note_sharing((side, vps.id), one);
+        let line = format!("server set {} --allow-address '{allowed}'", server.profile.name);
+        let options = vec![ServerOption::AllowedAddresses(allowed)];
+        self.ask(side, &line, ComputeCommand::Change(server.id, ServerChange::default(), options)).ok()?;
+        self.note_sharing((side, server.id), one);
         Some(())
     }
 
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, vps), card) = (choice.any_server(self)?, card(choice));
-        let own = vps.profile.addresses().next().map(|own| own.address);
+        let ((side, server), card) = (choice.any_server(self)?, card(choice));
+        let own = server.profile.addresses().next().map(|own| own.address);
         let new = card.address.map(|address| address.to_string()).unwrap_or_default();
         let (line, command) = match (own, choice.prng.below(3)) {
-            (Some(own), 0) => (format!("remove {own}"), ComputeCommand::RemoveAddress(vps.id, own)),
+            (Some(own), 0) => (format!("remove {own}"), ComputeCommand::RemoveAddress(server.id, own)),
             (Some(own), 1) => {
-                (format!("change {own} {new}"), ComputeCommand::ChangeAddress(vps.id, own, card))
+                (format!("change {own} {new}"), ComputeCommand::ChangeAddress(server.id, own, card))
             }
-            _ => (format!("add {new}"), ComputeCommand::AddAddress(vps.id, card)),
+            _ => (format!("add {new}"), ComputeCommand::AddAddress(server.id, card)),
         };
-        self.ask(side, &format!("server address {} {line}", vps.profile.name), command).ok()?;
-        self.note_change((side, vps.id));
+        self.ask(side, &format!("server address {} {line}", server.profile.name), command).ok()?;
+        self.note_change((side, server.id));
         Some(())
     }
 
     pub(super) fn set_trunks(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, vps), is_on) = (choice.any_server(self)?, choice.chance(700));
+        let ((side, server), is_on) = (choice.any_server(self)?, choice.chance(700));
         // Trunks that are on already are restricted instead.
-        let is_open = messages::has_trunks(&vps.profile.options) && !vps.profile.is_home_only();
+        let is_open = messages::has_trunks(&server.profile.options) && !server.profile.is_home_only();
         let is_home = is_on && is_open && side == Side::Source;
-        let is_restricted = messages::has_trunks(&vps.profile.options) && vps.profile.is_home_only();
+        let is_restricted = messages::has_trunks(&server.profile.options) && server.profile.is_home_only();
         if is_on && is_restricted && side == Side::Source {
-            self.note_restriction((side, vps.id), false);
-            let line = format!("calls allow {}", vps.profile.name);
-            return self.ask(side, &line, ComputeCommand::AllowTolls(vps.id)).ok().map(drop);
+            self.note_restriction((side, server.id), false);
+            let line = format!("calls allow {}", server.profile.name);
+            return self.ask(side, &line, ComputeCommand::AllowTolls(server.id)).ok().map(drop);
         }
         let choice = if is_home {
             "home --home-country DE"
@@ -231,60 +231,60 @@ impl World {
         } else {
             "off"
         };
-        let line = format!("server set {} --trunks {choice}", vps.profile.name);
-        self.note_restriction((side, vps.id), false);
+        let line = format!("server set {} --trunks {choice}", server.profile.name);
+        self.note_restriction((side, server.id), false);
         self.ask(
             side,
             &line,
-            if is_home { messages::restrict(vps.id) } else { messages::set_trunks(vps.id, is_on) },
+            if is_home { messages::restrict(server.id) } else { messages::set_trunks(server.id, is_on) },
         )
         .ok()?;
-        self.note_restriction((side, vps.id), is_home);
+        self.note_restriction((side, server.id), is_home);
         // A person who chooses about a server's trunks has looked at its accounts.
-        self.give_own_trunk((side, vps.id));
+        self.give_own_trunk((side, server.id));
         Some(())
     }
 
     pub(super) fn start(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
-        let vps = choice.server(self, side, |vps| !vps.is_on)?;
-        self.ask(side, &format!("server start {}", vps.profile.name), ComputeCommand::Start(vps.id)).ok()?;
-        self.desired_power((side, vps.id), DesiredPower::On);
+        let server = choice.server(self, side, |server| !server.is_on)?;
+        self.ask(side, &format!("server start {}", server.profile.name), ComputeCommand::Start(server.id)).ok()?;
+        self.desired_power((side, server.id), DesiredPower::On);
         Some(())
     }
 
     pub(super) fn stop(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, vps) = choice.any_server(self)?;
-        self.ask(side, &format!("server stop {}", vps.profile.name), ComputeCommand::Stop(vps.id, None))
+        let (side, server) = choice.any_server(self)?;
+        self.ask(side, &format!("server stop {}", server.profile.name), ComputeCommand::Stop(server.id, None))
             .ok()?;
         // The stop of a server that something else has stopped says nothing about later.
-        let is_taken_over = self.state(side).takeover_of(&vps).is_some();
-        if vps.is_on || is_taken_over {
-            self.desired_power((side, vps.id), DesiredPower::Off);
+        let is_taken_over = self.state(side).takeover_of(&server).is_some();
+        if server.is_on || is_taken_over {
+            self.desired_power((side, server.id), DesiredPower::Off);
         }
         Some(())
     }
 
     pub(super) fn restart(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, vps) = choice.any_server(self)?;
-        self.ask(side, &format!("server restart {}", vps.profile.name), ComputeCommand::Restart(vps.id))
+        let (side, server) = choice.any_server(self)?;
+        self.ask(side, &format!("server restart {}", server.profile.name), ComputeCommand::Restart(server.id))
             .ok()?;
-        self.desired_power((side, vps.id), DesiredPower::On);
+        self.desired_power((side, server.id), DesiredPower::On);
         Some(())
     }
 
     pub(super) fn when_idle(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, vps), host) = (choice.any_server(self)?, choice.host(self, |_| true)?);
+        let ((side, server), host) = (choice.any_server(self)?, choice.host(self, |_| true)?);
         let work =
             *choice.prng.pick(&[IdleWork::Move(Some(host)), IdleWork::Restart, IdleWork::Stop(None)])?;
         self.ask(
             side,
-            &format!("server {work:?} {} --when-idle", vps.profile.name),
-            ComputeCommand::WhenIdle(vps.id, work, 20),
+            &format!("server {work:?} {} --when-idle", server.profile.name),
+            ComputeCommand::WhenIdle(server.id, work, 20),
         )
         .ok()?;
         if !matches!(work, IdleWork::Move(_)) {
-            self.desired_power((side, vps.id), DesiredPower::Unknown);
+            self.desired_power((side, server.id), DesiredPower::Unknown);
         }
         Some(())
     }
@@ -293,9 +293,9 @@ impl World {
     pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, action) = (Side::Source, *choice.prng.pick(BatchAction::ALL.split_last()?.1)?);
         let (one, state) = (choice.server(self, side, |_| true)?, self.state(side));
-        let servers = Vec::from_iter(state.servers().map(|vps| vps.id));
+        let servers = Vec::from_iter(state.servers().map(|server| server.id));
         // A batch can start none of the others, and their stop says nothing about later.
-        let is_free = |id: &VpsId| {
+        let is_free = |id: &ServerId| {
             !self.is_suspended((side, *id))
                 && !self.is_deleted((side, *id))
                 && state.taken_over_by(*id).is_none()
@@ -323,7 +323,7 @@ impl World {
         let program = (*choice.prng.pick(&["true", "true", "false", "break"])?).to_owned();
         let (line, servers) = (
             format!("server update --all -- {program}"),
-            self.source.state().servers().map(|vps| vps.id).collect(),
+            self.source.state().servers().map(|server| server.id).collect(),
         );
         let words = Sealed { key: Default::default(), bytes: Vec::new() };
         let command = UpdateCommand { program, words, at_once: 2, timeout_seconds: 60 };
@@ -339,8 +339,8 @@ impl World {
 
     pub(super) fn delete(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
-        let vps = choice.server(self, side, |vps| !self.cluster(side).follows(vps.place.host))?;
-        self.delete_server((side, vps.id)).ok()
+        let server = choice.server(self, side, |server| !self.cluster(side).follows(server.place.host))?;
+        self.delete_server((side, server.id)).ok()
     }
 
     pub(super) fn delete_server(&mut self, server: ServerKey) -> Result<(), String> {
@@ -354,50 +354,50 @@ impl World {
     }
 
     pub(super) fn move_server(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |_| true)?;
-        let to = choice.host(self, |host| host != vps.place.host).filter(|_| choice.chance(800));
+        let server = choice.server(self, Side::Source, |_| true)?;
+        let to = choice.host(self, |host| host != server.place.host).filter(|_| choice.chance(800));
         let line = to.map_or("failback".to_owned(), |to| format!("move --to h{to}"));
         self.ask(
             Side::Source,
-            &format!("server {line} {}", vps.profile.name),
-            ComputeCommand::Move(vps.id, to),
+            &format!("server {line} {}", server.profile.name),
+            ComputeCommand::Move(server.id, to),
         )
         .ok()
     }
 
     pub(super) fn move_live(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |vps| vps.profile.engine == EngineKind::Qemu)?;
-        let to = choice.host(self, |host| host != vps.place.host)?;
-        let line = format!("server move --live --to h{to} {}", vps.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::MoveLive(vps.id, to)).ok()
+        let server = choice.server(self, Side::Source, |server| server.profile.engine == EngineKind::Qemu)?;
+        let to = choice.host(self, |host| host != server.place.host)?;
+        let line = format!("server move --live --to h{to} {}", server.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::MoveLive(server.id, to)).ok()
     }
 
     pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
-        let vps = choice.server(self, Side::Source, |vps| !self.source.follows(vps.place.host))?;
-        let target = if vps.place.pool == SHARED && choice.chance(800) {
-            (choice.host(self, |host| host != vps.place.host)?, None)
+        let server = choice.server(self, Side::Source, |server| !self.source.follows(server.place.host))?;
+        let target = if server.place.pool == SHARED && choice.chance(800) {
+            (choice.host(self, |host| host != server.place.host)?, None)
         } else {
-            let mut points = self.source.state().replicas(&vps);
+            let mut points = self.source.state().replicas(&server);
             let point = if choice.chance(700) { points.next_back() } else { points.next() }?;
             (point.place.host, Some(point.id))
         };
         let is_forced = choice.chance(300);
-        if is_forced && choice.chance(800) && self.source.is(vps.place.host, |own| own.is_cut) {
-            self.set_power(Side::Source, vps.place.host, Power::Off);
+        if is_forced && choice.chance(800) && self.source.is(server.place.host, |own| own.is_cut) {
+            self.set_power(Side::Source, server.place.host, Power::Off);
         }
-        self.take_over_from(vps.id, target, is_forced).ok()
+        self.take_over_from(server.id, target, is_forced).ok()
     }
 
     pub(super) fn take_over_from(
         &mut self,
-        vps: VpsId,
+        server_id: ServerId,
         (to, point): (HostId, Option<RecoveryPointId>),
         is_forced: bool,
     ) -> Result<(), String> {
         let (server, options) =
-            ((Side::Source, vps), option("point", point.is_some()) + &option("force", is_forced));
+            ((Side::Source, server_id), option("point", point.is_some()) + &option("force", is_forced));
         let line = format!("server takeover {} --to h{to}{options}", self.name(server));
-        let command = ComputeCommand::Takeover { vps, to, point, is_forced, reason: String::new() };
+        let command = ComputeCommand::Takeover { server: server_id, to, point, is_forced, reason: String::new() };
         self.ask(Side::Source, &line, command)?;
         if self.desired_power_of(server) != DesiredPower::On || self.is_suspended(server) {
             self.desired_power(server, DesiredPower::Unknown);
@@ -406,11 +406,11 @@ impl World {
     }
 
     pub(super) fn snapshot(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, vps), label) = (choice.any_server(self)?, format!("s{}", choice.prng.below(3)));
+        let ((side, server), label) = (choice.any_server(self)?, format!("s{}", choice.prng.below(3)));
         self.ask(
             side,
-            &format!("server snapshot {} {label}", vps.profile.name),
-            ComputeCommand::Snapshot(vps.id, label),
+            &format!("server snapshot {} {label}", server.profile.name),
+            ComputeCommand::Snapshot(server.id, label),
         )
         .ok()
     }
@@ -421,7 +421,7 @@ impl World {
         let SnapshotPurpose::Labelled(label) = point.purpose.clone() else { return None };
         let (line, data) =
             (format!("server snapshot --remove {}", describe(&point)), self.contents(Side::Source, &point));
-        self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.vps, label)).ok()?;
+        self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.server, label)).ok()?;
         self.give_up(data.as_slice(), None);
         Some(())
     }
@@ -442,7 +442,7 @@ impl World {
         self.ask(
             Side::Source,
             &format!("server cp --from {}", describe(&point)),
-            ComputeCommand::Enter(point.vps, access),
+            ComputeCommand::Enter(point.server, access),
         )
         .ok()?;
         self.give_up_left_behind(Side::Source, &point);
@@ -520,15 +520,15 @@ impl World {
     }
 
     pub(super) fn give_server(&mut self, choice: &mut Choice) -> Option<()> {
-        let (vps, name) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&CUSTOMERS)?);
-        let was_suspended = self.is_suspended((Side::Source, vps.id));
+        let (server, name) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&CUSTOMERS)?);
+        let was_suspended = self.is_suspended((Side::Source, server.id));
         self.ask_about_customer(
             name,
-            &format!("take {} into", vps.profile.name),
-            PartitionCommand::TakeServer(vps.id),
+            &format!("take {} into", server.profile.name),
+            PartitionCommand::TakeServer(server.id),
         )?;
-        if was_suspended || self.is_suspended((Side::Source, vps.id)) {
-            self.note_other_customer(vps.id);
+        if was_suspended || self.is_suspended((Side::Source, server.id)) {
+            self.note_other_customer(server.id);
         }
         Some(())
     }

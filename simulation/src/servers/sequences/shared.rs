@@ -37,15 +37,15 @@ impl World {
     }
 
     pub(super) fn move_to_pool(&mut self, choice: &mut Choice) -> Option<()> {
-        let (state, vps) = (self.source.state(), choice.server(self, Side::Source, |_| true)?);
-        let host = if choice.chance(500) { vps.place.host } else { choice.host(self, |_| true)? };
+        let (state, server) = (self.source.state(), choice.server(self, Side::Source, |_| true)?);
+        let host = if choice.chance(500) { server.place.host } else { choice.host(self, |_| true)? };
         let pools = state.host(host)?.capabilities.pools.iter().filter(|pool| {
-            pool.name != vps.place.pool && Some(pool.kind.inner(vps.profile.engine)) == state.store_of(&vps)
+            pool.name != server.place.pool && Some(pool.kind.inner(server.profile.engine)) == state.store_of(&server)
         });
         let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;
-        let line = format!("server move {} --to h{host} --pool {pool}", vps.profile.name);
+        let line = format!("server move {} --to h{host} --pool {pool}", server.profile.name);
         let deadline = choice.chance(100).then_some(20);
-        self.ask(Side::Source, &line, ComputeCommand::MoveToPool(vps.id, PoolRef { host, pool }, deadline))
+        self.ask(Side::Source, &line, ComputeCommand::MoveToPool(server.id, PoolRef { host, pool }, deadline))
             .ok()
     }
 

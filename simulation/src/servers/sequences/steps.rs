@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use log_format::event::RecoveryPoint;
 use log_format::ids::HostId;
-use projections::decide::Vps;
+use projections::decide::Server;
 
 use super::world::{Side, World};
 use crate::prng::Prng;
@@ -317,13 +317,13 @@ impl Choice {
     }
 
     /// A server that suits, or now and then any.
-    pub(super) fn server(&mut self, world: &World, side: Side, suits: impl Fn(&Vps) -> bool) -> Option<Vps> {
+    pub(super) fn server(&mut self, world: &World, side: Side, suits: impl Fn(&Server) -> bool) -> Option<Server> {
         let is_any = self.chance(200) || !world.state(side).servers().any(&suits);
-        let all = world.state(side).servers().filter(|vps| is_any || suits(vps));
-        self.among(all, |vps| vps.profile.name.clone()).cloned()
+        let all = world.state(side).servers().filter(|server| is_any || suits(server));
+        self.among(all, |server| server.profile.name.clone()).cloned()
     }
 
-    pub(super) fn any_server(&mut self, world: &World) -> Option<(Side, Vps)> {
+    pub(super) fn any_server(&mut self, world: &World) -> Option<(Side, Server)> {
         let side = self.side(world);
         Some((side, self.server(world, side, |_| true)?))
     }
@@ -339,7 +339,7 @@ impl Choice {
         let all = world.state(side).points().filter(|point| is_any || suits(point));
         let kind = self.among(all, |point| (point.profile.name.clone(), point.purpose.name()))?;
         let mut same =
-            world.state(side).points_of(kind.vps).iter().filter(|point| point.purpose == kind.purpose);
+            world.state(side).points_of(kind.server).iter().filter(|point| point.purpose == kind.purpose);
         if self.chance(700) { same.next_back() } else { same.next() }.cloned()
     }
 

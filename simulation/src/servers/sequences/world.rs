@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use engine_protocol::Manifest;
 use log_format::event::{PartitionCreated, RecoveryPoint};
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
-use projections::decide::{CommandBody, Compute, ComputeCommand, Vps};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
+use projections::decide::{CommandBody, Compute, ComputeCommand, Server};
 
 use super::cluster::{Cluster, Power};
 use super::commands::name_of;
@@ -45,7 +45,7 @@ impl Side {
 }
 
 /// A server in one of the two clusters.
-pub(super) type ServerKey = (Side, VpsId);
+pub(super) type ServerKey = (Side, ServerId);
 
 pub(super) struct World {
     pub(super) now: Duration,
@@ -109,13 +109,13 @@ impl World {
         self.cluster(side).state()
     }
 
-    pub(super) fn vps(&self, (side, id): ServerKey) -> Option<&Vps> {
-        self.state(side).vps(id)
+    pub(super) fn server(&self, (side, id): ServerKey) -> Option<&Server> {
+        self.state(side).server(id)
     }
 
     pub(super) fn name(&self, server: ServerKey) -> String {
-        self.vps(server)
-            .map_or_else(|| format!("{:.8}", server.1.to_string()), |vps| vps.profile.name.clone())
+        self.server(server)
+            .map_or_else(|| format!("{:.8}", server.1.to_string()), |server| server.profile.name.clone())
     }
 
     /// What a pool holds, if it is Ceph's, or its disk is there and belongs to the cluster.
@@ -128,7 +128,7 @@ impl World {
     /// What a server's volume on a host holds.
     pub(super) fn volume(&self, (side, id): ServerKey, host: HostId) -> Option<Write> {
         let own =
-            self.vps((side, id)).filter(|vps| vps.place.host == host).map(|vps| vps.place.pool.as_str());
+            self.server((side, id)).filter(|server| server.place.host == host).map(|server| server.place.pool.as_str());
         let pool = own.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
         Some(self.store(side, host, pool)?.volume(id, pool)?.writes)
     }
@@ -139,7 +139,7 @@ impl World {
             return self.repository.get(&point.id).copied();
         }
         self.store(side, point.place.host, &point.place.pool)?
-            .snapshot(&point.place.pool, point.vps, point.id)
+            .snapshot(&point.place.pool, point.server, point.id)
             .ok()
     }
 

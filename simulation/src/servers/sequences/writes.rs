@@ -1,7 +1,7 @@
 //! What servers have written. A volume holds the id of its newest write, and so all writes before
 //! that one. Two volumes that go on from the same write make two branches.
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::world::Side;
 
@@ -12,7 +12,7 @@ pub(super) type Write = u64;
 const HALF: u32 = 32;
 
 pub(super) struct Branch {
-    pub(super) writer: (Side, VpsId),
+    pub(super) writer: (Side, ServerId),
     /// The name that the writer had.
     pub(super) name: String,
     pub(super) newest: Write,
@@ -33,7 +33,7 @@ impl Writes {
     }
 
     /// Adds a write to a volume that holds `last`, and returns its id.
-    pub(super) fn add(&mut self, last: Write, writer: (Side, VpsId), name: &str) -> Write {
+    pub(super) fn add(&mut self, last: Write, writer: (Side, ServerId), name: &str) -> Write {
         let own = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
         if let Some(branch) = own.filter(|own| own.newest == last && own.writer == writer) {
             (branch.newest, branch.is_released) = (last + 1, false);

@@ -11,7 +11,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use api_types::compute::Vps;
+use api_types::compute::Server;
 use log_format::event::Mac;
 use ring::digest::{SHA256, digest};
 
@@ -55,8 +55,8 @@ pub(super) struct Secrets {
 }
 
 impl Secrets {
-    pub(super) fn of(vps: &Vps) -> Self {
-        let hash = digest(&SHA256, vps.id.as_bytes());
+    pub(super) fn of(server: &Server) -> Self {
+        let hash = digest(&SHA256, server.id.as_bytes());
         let [a, b, c, d, e] = hash.as_ref().first_chunk().copied().unwrap_or_default();
         Self { signal_address: IpAddr::from([240, a, b, c | 1]), spare_mac: Mac([2, a, b, c, d, e]) }
     }
@@ -69,23 +69,23 @@ impl Secrets {
 }
 
 /// The first IPv4 address of a server that its old machine has too.
-pub(super) fn shared_address(facts: &Facts, vps: &Vps) -> Option<IpAddr> {
-    placement::addresses_of(vps)
+pub(super) fn shared_address(facts: &Facts, server: &Server) -> Option<IpAddr> {
+    placement::addresses_of(server)
         .into_iter()
         .find(|address| address.is_ipv4() && facts.card_with(*address).is_some())
 }
 
-fn guard_script(facts: &Facts, vps: &Vps, waves: &[Vec<String>]) -> String {
-    let address = shared_address(facts, vps);
+fn guard_script(facts: &Facts, server: &Server, waves: &[Vec<String>]) -> String {
+    let address = shared_address(facts, server);
     let card = address.and_then(|address| facts.card_with(address)).unwrap_or_default();
     let mut other_cards =
-        Vec::from_iter(placement::addresses_of(vps).into_iter().filter_map(|held| facts.card_with(held)));
+        Vec::from_iter(placement::addresses_of(server).into_iter().filter_map(|held| facts.card_with(held)));
     other_cards.retain(|other| *other != card);
     other_cards.dedup();
     let gateway =
         facts.default_route.as_ref().filter(|(name, _)| name == card).and_then(|(_, gateway)| *gateway);
     let text = |address: Option<IpAddr>| address.map(|address| address.to_string()).unwrap_or_default();
-    let secrets = Secrets::of(vps);
+    let secrets = Secrets::of(server);
     let variables = [
         ("waves", Vec::from_iter(waves.iter().map(|wave| wave.join(" "))).join("\n")),
         ("card", card.to_owned()),
@@ -105,10 +105,10 @@ impl Guard {
     pub(super) fn start(
         old: &OldMachine,
         facts: &Facts,
-        vps: &Vps,
+        server: &Server,
         waves: &[Vec<String>],
     ) -> io::Result<Self> {
-        let variables = [("guard", guard_script(facts, vps, waves))];
+        let variables = [("guard", guard_script(facts, server, waves))];
         let mut ssh = old.spawn(&script::with_variables(&variables, &[script::RELAY]))?;
         let (input, output) = ssh.stdin.take().zip(ssh.stdout.take()).ok_or(io::ErrorKind::NotConnected)?;
         let first = GuardStatus { state: "stopping".to_owned(), at: Instant::now() };
@@ -119,7 +119,7 @@ impl Guard {
             drop(relay(input, output, &queue, &shared));
             publish(&shared, "lost");
         });
-        Ok(Self { ssh, commands, status, shares_address: shared_address(facts, vps).is_some() })
+        Ok(Self { ssh, commands, status, shares_address: shared_address(facts, server).is_some() })
     }
 
     /// Waits until the guard has left a state, or is silent, and returns its last word.

@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use std::thread;
 
 use anyhow::anyhow;
-use api_types::compute::{MovedIn, Vps, VpsTaskStarted};
+use api_types::compute::{MovedIn, Server, StartedTask};
 use engine_protocol::{ImportResult, Listing, Pass, format_bytes};
 use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
@@ -171,7 +171,7 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
 }
 
 pub(super) struct FirstPass {
-    pub(super) started: VpsTaskStarted,
+    pub(super) started: StartedTask,
     /// Whether the old machine is known to serve phones.
     pub(super) serves_sip: bool,
 }
@@ -179,9 +179,9 @@ pub(super) struct FirstPass {
 /// Prints what the first pass has done, and waits for the test boot.
 pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
     print_changes(moved);
-    let vps = placement::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
-    println!("{}, with {} of memory", display::format_location(&vps), format_bytes(vps.memory_bytes));
-    let name = plain(&vps.name);
+    let server = placement::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
+    println!("{}, with {} of memory", display::format_location(&server), format_bytes(server.memory_bytes));
+    let name = plain(&server.name);
     if let Some(task) = &moved.test_boot {
         let task = tasks::wait_until_task_ends(&arguments.host, task)?;
         switch::print_test_boot_result(&task);
@@ -247,46 +247,46 @@ fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
 /// Prints the survey, and then brings the changes while the machine serves. `None` after a dry run.
 pub(super) fn update_over_ssh<'a>(
     arguments: &Import,
-    vps: &Vps,
+    server: &Server,
     old: &'a OldMachine,
 ) -> Result<Option<Source<'a>>, Failure> {
     let host = &arguments.host;
-    let name = plain(&vps.name);
-    if vps.template != ImportResult::ORIGIN {
+    let name = plain(&server.name);
+    if server.template != ImportResult::ORIGIN {
         let advice = "so it takes no second pass; import under a new name";
         return Err(Failure::Refused(format!("{name} has not moved in from a machine, {advice}")));
     }
-    let mut record = read_record(host, &vps.name)?;
+    let mut record = read_record(host, &server.name)?;
     record.excluded.extend(arguments.exclude.iter().cloned());
     let source = Source::ask(old, record)?;
     let mut survey = source.begin_survey(arguments);
     survey.set_only_changes();
-    survey.add_addresses(&source.facts, &placement::addresses_of(vps));
+    survey.add_addresses(&source.facts, &placement::addresses_of(server));
     if !source.facts.programs.contains("find") {
         return survey.present().map(|()| None);
     }
-    let (files, changes) = source.compare(host, &vps.name)?;
+    let (files, changes) = source.compare(host, &server.name)?;
     survey.add_files(&source.facts, &files, &source.selection);
     survey.add_changes(&changes, changes.pass.bytes.min(files.bytes()), old.measure_rate());
-    survey.refusals.extend(placement::disk_refusal(vps.disk_bytes, files.bytes()));
+    survey.refusals.extend(placement::disk_refusal(server.disk_bytes, files.bytes()));
     survey.present()?;
     if arguments.dry_run {
         return Ok(None);
     }
-    let (moved, summary) = source.bring(host, &vps.name, changes)?;
+    let (moved, summary) = source.bring(host, &server.name, changes)?;
     println!("{summary}");
     print_changes(&moved);
     Ok(Some(source))
 }
 
 /// Starts the server after a pass without `--switch-off`, unless the machine is in its way.
-pub(super) fn start_if_alone(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<(), Failure> {
-    let name = plain(&vps.name);
+pub(super) fn start_if_alone(arguments: &Import, server: &Server, source: &Source<'_>) -> Result<(), Failure> {
+    let name = plain(&server.name);
     let old = source.old.name();
     let has_address =
-        placement::addresses_of(vps).iter().any(|address| source.facts.card_with(*address).is_some());
+        placement::addresses_of(server).iter().any(|address| source.facts.card_with(*address).is_some());
     if arguments.no_start || (source.facts.sip.is_none() && !has_address) {
-        return start(arguments, &vps.name);
+        return start(arguments, &server.name);
     }
     if source.facts.sip.is_some() {
         println!("{name} stays stopped, since {old} still serves; repeat this with --switch-off");

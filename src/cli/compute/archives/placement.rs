@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{HostStorage, Vps, VpsNetwork};
+use api_types::compute::{HostStorage, Server, ServerNetwork};
 use engine_protocol::format_bytes;
 use ipnet::IpNet;
 use tokio::sync::mpsc;
@@ -22,12 +22,12 @@ pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option
         return Ok(None);
     };
     let Some(chosen) = &arguments.network else { return Ok(Some(address)) };
-    let networks: Vec<VpsNetwork> = all_pages(&arguments.host, "/networks", "")?;
-    let lacks_it = |network: &VpsNetwork| network.name.eq_ignore_ascii_case(chosen) && !has(network, address);
+    let networks: Vec<ServerNetwork> = all_pages(&arguments.host, "/networks", "")?;
+    let lacks_it = |network: &ServerNetwork| network.name.eq_ignore_ascii_case(chosen) && !has(network, address);
     Ok((!networks.iter().any(lacks_it)).then_some(address))
 }
 
-fn has(network: &VpsNetwork, address: IpAddr) -> bool {
+fn has(network: &ServerNetwork, address: IpAddr) -> bool {
     network.range.parse().is_ok_and(|range: IpNet| range.contains(&address))
 }
 
@@ -50,14 +50,14 @@ pub(super) fn refusals(
     {
         causes.push(format!("there is no customer '{customer}'; `palisade customer list` shows them"));
     }
-    if let Ok(networks) = all_pages::<VpsNetwork>(host, "/networks", "") {
+    if let Ok(networks) = all_pages::<ServerNetwork>(host, "/networks", "") {
         causes.extend(network_refusal(&networks, arguments.network.as_deref(), address));
     }
     if let Some(address) = address {
-        let servers: Vec<Vps> = all_pages(host, "/vps", &format!("&q={address}")).unwrap_or_default();
-        let holder = servers.iter().find(|vps| vps.name != name && addresses_of(vps).contains(&address));
+        let servers: Vec<Server> = all_pages(host, "/vps", &format!("&q={address}")).unwrap_or_default();
+        let holder = servers.iter().find(|server| server.name != name && addresses_of(server).contains(&address));
         causes.extend(
-            holder.map(|vps| format!("the server {} has {address}; choose another with --address", vps.name)),
+            holder.map(|server| format!("the server {} has {address}; choose another with --address", server.name)),
         );
     }
     if let Ok(hosts) = get_items::<HostStorage>(host, "/storage") {
@@ -92,8 +92,8 @@ fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
     }
 }
 
-fn network_refusal(networks: &[VpsNetwork], chosen: Option<&str>, address: Option<IpAddr>) -> Option<String> {
-    let is_chosen = |network: &&VpsNetwork| chosen.is_none_or(|name| network.name.eq_ignore_ascii_case(name));
+fn network_refusal(networks: &[ServerNetwork], chosen: Option<&str>, address: Option<IpAddr>) -> Option<String> {
+    let is_chosen = |network: &&ServerNetwork| chosen.is_none_or(|name| network.name.eq_ignore_ascii_case(name));
     let mut candidates = networks.iter().filter(is_chosen).peekable();
     if let Some(name) = chosen.filter(|_| candidates.peek().is_none()) {
         return Some(format!("there is no network '{name}'; `palisade network list` shows them"));
@@ -126,12 +126,12 @@ pub(super) fn disk_refusal(disk_bytes: Option<u64>, bytes: u64) -> Option<String
     Some(format!("its files need {needed}, and the server's disk has {disk}; enlarge that, or use --exclude"))
 }
 
-pub(super) fn read_server(host: &Host, name: &str) -> Result<Vps, Failure> {
+pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
     get(host, &format!("{}?usage=false", resource_path("vps", name)))
 }
 
 /// The primary address is the first.
-pub(super) fn addresses_of(vps: &Vps) -> Vec<IpAddr> {
-    let all = vps.nics.iter().flat_map(|card| &card.addresses);
+pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
+    let all = server.nics.iter().flat_map(|card| &card.addresses);
     all.filter_map(|held| held.address.split('/').next()?.parse().ok()).collect()
 }

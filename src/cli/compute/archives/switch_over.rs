@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use api_types::compute::{PatchVps, Point, PostVpsSnapshot, PostVpsStop, Vps, VpsTaskStarted};
+use api_types::compute::{PatchServer, Point, PostServerSnapshot, PostServerStop, Server, StartedTask};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::super::{exec, resource_path, display, submit, submit_empty, switch, tasks};
@@ -45,17 +45,17 @@ static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 struct Switch<'a> {
     host: &'a Host,
-    vps: &'a Vps,
+    server: &'a Server,
     source: Source<'a>,
 }
 
 /// Moves the phones to a server that has just had a pass from this source.
-pub(super) fn run(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<(), Failure> {
+pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> Result<(), Failure> {
     let host = &arguments.host;
-    let boot_limit = test_copy(host, vps, source)?;
+    let boot_limit = test_copy(host, server, source)?;
     // This pass leaves little for the one during which the phones are silent.
     let source = source.ask_again()?;
-    let switch = Switch { host, vps, source };
+    let switch = Switch { host, server, source };
     switch.bring_changes(None)?;
     listen_for_signals()?;
     switch.print_recovery_advice();
@@ -76,14 +76,14 @@ pub(super) fn run(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<
 
 /// Finishes a switch whose command has ended while the server was being tried. It stops nothing,
 /// since the server may have been serving for long.
-pub(super) fn resume(arguments: &Import, vps: &Vps, old: &OldMachine) -> Result<(), Failure> {
+pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> Result<(), Failure> {
     let host = &arguments.host;
-    let name = plain(&vps.name);
+    let name = plain(&server.name);
     let advice = format!("run `palisade server stop {name}`, after which a waiting old machine serves again");
-    let boot_limit = is_checked(vps).then_some(MOST_BOOT_TIME);
-    judge(host, vps, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
+    let boot_limit = is_checked(server).then_some(MOST_BOOT_TIME);
+    judge(host, server, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
     let is_told =
-        placement::addresses_of(vps).into_iter().any(|address| address.is_ipv4() && signal_switch_off(host, vps, address));
+        placement::addresses_of(server).into_iter().any(|address| address.is_ipv4() && signal_switch_off(host, server, address));
     if !is_told && old.order("off").is_err() {
         let finding = format!("{name} serves, and no old machine waits for it");
         return Err(Failure::Refused(format!(
@@ -94,19 +94,19 @@ pub(super) fn resume(arguments: &Import, vps: &Vps, old: &OldMachine) -> Result<
     Ok(())
 }
 
-fn is_checked(vps: &Vps) -> bool {
-    !["auto", "off"].contains(&vps.check.as_str())
+fn is_checked(server: &Server) -> bool {
+    !["auto", "off"].contains(&server.check.as_str())
 }
 
 /// Gives the server the check that its old machine passes, and boots a copy of it in isolation.
 /// Returns how long the server may take to its first answer; `None` if it has no check.
-fn test_copy(host: &Host, vps: &Vps, source: &Source<'_>) -> Result<Option<Duration>, Failure> {
-    let path = resource_path("vps", &vps.name);
-    match source.facts.sip.filter(|_| vps.check == "auto") {
+fn test_copy(host: &Host, server: &Server, source: &Source<'_>) -> Result<Option<Duration>, Failure> {
+    let path = resource_path("vps", &server.name);
+    match source.facts.sip.filter(|_| server.check == "auto") {
         Some(sip) => {
-            submit(host, "PATCH", &path, &PatchVps { check: Some(sip.check()), ..PatchVps::default() })?
+            submit(host, "PATCH", &path, &PatchServer { check: Some(sip.check()), ..PatchServer::default() })?
         }
-        None if is_checked(vps) => {}
+        None if is_checked(server) => {}
         None => return Ok(None),
     }
     let find_snapshot = || {
@@ -115,7 +115,7 @@ fn test_copy(host: &Host, vps: &Vps, source: &Source<'_>) -> Result<Option<Durat
     };
     let remove_snapshot = || submit_empty(host, "DELETE", &format!("{path}/snapshots/{TEST_LABEL}"));
     let finish =
-        |started: VpsTaskStarted| tasks::wait_until_task_ends(host, &started.task.unwrap_or_default());
+        |started: StartedTask| tasks::wait_until_task_ends(host, &started.task.unwrap_or_default());
     if find_snapshot()?.is_some() {
         remove_snapshot()?;
     }
@@ -123,14 +123,14 @@ fn test_copy(host: &Host, vps: &Vps, source: &Source<'_>) -> Result<Option<Durat
         host,
         "POST",
         &format!("{path}/snapshots"),
-        &PostVpsSnapshot { label: TEST_LABEL.to_owned() },
+        &PostServerSnapshot { label: TEST_LABEL.to_owned() },
     )?)?;
     let point = find_snapshot()?.context("the snapshot for the restore test is gone")?;
     let task =
         send_empty(host, "POST", &format!("{}/check", resource_path("points", &point.id))).and_then(finish);
     // The next switch removes one that is left.
     drop(remove_snapshot());
-    let advice = advice_for_silent_copy(&plain(&vps.name));
+    let advice = advice_for_silent_copy(&plain(&server.name));
     let task = task.map_err(|failure| Failure::Refused(format!("{}; {advice}", describe(&failure))))?;
     if task.answers_sip != Some(true) {
         return Err(Failure::Refused(advice));
@@ -145,14 +145,14 @@ impl Switch<'_> {
     }
 
     fn name(&self) -> String {
-        plain(&self.vps.name)
+        plain(&self.server.name)
     }
 
     /// Says in advance what helps if this command is killed.
     fn print_recovery_advice(&self) {
         let old = self.old();
         let name = self.name();
-        let then = match shared_address(&self.source.facts, self.vps) {
+        let then = match shared_address(&self.source.facts, self.server) {
             Some(_) => format!("{old} then serves again by itself"),
             None => format!("then run `touch {GUARD_FOLDER}/back` on {old}, unless that serves"),
         };
@@ -164,7 +164,7 @@ impl Switch<'_> {
 
     /// `closed_port`: the port on which nothing may listen any more.
     fn bring_changes(&self, closed_port: Option<u16>) -> Result<(), Failure> {
-        let (files, changes) = self.source.compare(self.host, &self.vps.name)?;
+        let (files, changes) = self.source.compare(self.host, &self.server.name)?;
         let old = self.old();
         if let Some(port) = closed_port.filter(|port| files.state.listens_on(*port)) {
             return Err(
@@ -180,7 +180,7 @@ impl Switch<'_> {
         if !changes.lost_mounts.is_empty() {
             return Err(anyhow!(Vec::from_iter(lost).join(". ")).into());
         }
-        let (_, summary) = self.source.bring(self.host, &self.vps.name, changes)?;
+        let (_, summary) = self.source.bring(self.host, &self.server.name, changes)?;
         say(&summary);
         Ok(())
     }
@@ -189,7 +189,7 @@ impl Switch<'_> {
     fn last_pass(&self) -> Result<Guard, String> {
         let Source { old, facts, .. } = &self.source;
         let waves = facts.units.stop_order(&facts.sip_processes()).waves;
-        let guard = Guard::start(old, facts, self.vps, &waves).map_err(|error| error.to_string())?;
+        let guard = Guard::start(old, facts, self.server, &waves).map_err(|error| error.to_string())?;
         let stopped = guard.await_stop(&is_interrupted);
         require_no_signal()?;
         stopped.map_err(|why| format!("{}: {why}", self.old()))?;
@@ -201,22 +201,22 @@ impl Switch<'_> {
 
     fn try_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
         say(&format!("{} waits, and {} starts", self.old(), self.name()));
-        let start = format!("{}/start", resource_path("vps", &self.vps.name));
+        let start = format!("{}/start", resource_path("vps", &self.server.name));
         submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
-        judge(self.host, self.vps, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
+        judge(self.host, self.server, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
     }
 
     fn end_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
         let old = self.old();
-        if let Ok(vps) = placement::read_server(self.host, &self.vps.name) {
-            output::push("servers", &vps);
-            say(&format!("{}, and has passed its health check", display::format_location(&vps)));
+        if let Ok(server) = placement::read_server(self.host, &self.server.name) {
+            output::push("servers", &server);
+            say(&format!("{}, and has passed its health check", display::format_location(&server)));
         }
         if is_reachable && self.source.old.order("off").is_ok() {
             return self.await_silence();
         }
-        let address = shared_address(&self.source.facts, self.vps);
-        if address.is_some_and(|address| signal_switch_off(self.host, self.vps, address)) {
+        let address = shared_address(&self.source.facts, self.server);
+        if address.is_some_and(|address| signal_switch_off(self.host, self.server, address)) {
             say(&format!("{old} was told to switch off, and answers no more; keep it off"));
             return Ok(());
         }
@@ -243,10 +243,10 @@ impl Switch<'_> {
     fn roll_back(&self, why: &str, is_reachable: bool) -> Failure {
         let name = self.name();
         say(&format!("{why}; so {name} stops, and {} returns", self.old()));
-        let form = PostVpsStop { grace_seconds: Some(GRACE_SECONDS), ..PostVpsStop::default() };
+        let form = PostServerStop { grace_seconds: Some(GRACE_SECONDS), ..PostServerStop::default() };
         let stopped =
-            submit(self.host, "POST", &format!("{}/stop", resource_path("vps", &self.vps.name)), &form)
-                .and_then(|()| display::wait_until_settled(self.host, &self.vps.name));
+            submit(self.host, "POST", &format!("{}/stop", resource_path("vps", &self.server.name)), &form)
+                .and_then(|()| display::wait_until_settled(self.host, &self.server.name));
         if let Err(failure) = stopped {
             let advice = format!("{} returns only after `palisade server stop {name}`", self.old());
             return anyhow!("{why}. {name} could not be stopped: {}; {advice}", describe(&failure)).into();
@@ -282,13 +282,13 @@ impl Switch<'_> {
 }
 
 /// Follows a server until it has passed or failed its trial.
-fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
-    let name = plain(&vps.name);
+fn judge(host: &Host, server: &Server, mut trial: Trial) -> Result<(), String> {
+    let name = plain(&server.name);
     let began = Instant::now();
     let mut booted_at = None;
     let mut has_asked_for_call = false;
     loop {
-        let finding = placement::read_server(host, &vps.name).map_or(Finding::Absent, |vps| Finding::of(&vps));
+        let finding = placement::read_server(host, &server.name).map_or(Finding::Absent, |server| Finding::of(&server));
         if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= DETECTION_TIME
         {
             require_no_signal()?;
@@ -310,8 +310,8 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
 }
 
 /// Has the server tell the guard to switch off. Returns whether the machine was seen to do so.
-fn signal_switch_off(host: &Host, vps: &Vps, address: IpAddr) -> bool {
-    exec::run_script(host, &vps.name, &Secrets::of(vps).switch_off_script(address)).is_ok()
+fn signal_switch_off(host: &Host, server: &Server, address: IpAddr) -> bool {
+    exec::run_script(host, &server.name, &Secrets::of(server).switch_off_script(address)).is_ok()
 }
 
 /// From here on the first signal turns the switch back, and only a second one ends the command.

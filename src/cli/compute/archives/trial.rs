@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use api_types::compute::{Reach, ServerState, Vps};
+use api_types::compute::{Reach, ServerState, Server};
 
 /// How long the start may take. The old machine waits longer for the server to appear.
 pub(super) const START_LIMIT: Duration = Duration::from_secs(30);
@@ -29,11 +29,11 @@ pub(super) enum Finding {
 }
 
 impl Finding {
-    pub(super) fn of(vps: &Vps) -> Self {
+    pub(super) fn of(server: &Server) -> Self {
         let is_up =
-            [ServerState::Starting, ServerState::Running, ServerState::NotAnswering].contains(&vps.state);
-        match &vps.service.reach {
-            _ if !vps.booted => Self::Absent,
+            [ServerState::Starting, ServerState::Running, ServerState::NotAnswering].contains(&server.state);
+        match &server.service.reach {
+            _ if !server.booted => Self::Absent,
             _ if !is_up => Self::Down,
             Some(Reach::Outside | Reach::Phones) => Self::Reached,
             Some(Reach::Nearby) => Self::Nearby,

@@ -32,19 +32,19 @@ const SITE_TABLE: Table<Site, 8> = Table {
 
 const SERVER_TABLE: Table<SiteServer, 7> = Table {
     headings: ["SERVER", "NEWEST POINT", "POINTS", "RESTORE TEST", "TAKEN OVER", "AT SOURCE", "CUSTOMER"],
-    row: |vps| {
-        let taken_over = match &vps.running_as {
-            Some(name) if *name != vps.name => format!("yes, as {}", plain(name)),
-            Some(_) | None => if vps.taken_over { "yes" } else { "no" }.to_owned(),
+    row: |server| {
+        let taken_over = match &server.running_as {
+            Some(name) if *name != server.name => format!("yes, as {}", plain(name)),
+            Some(_) | None => if server.taken_over { "yes" } else { "no" }.to_owned(),
         };
         [
-            plain(&vps.name),
-            vps.newest_point_at.as_ref().map(format_time).unwrap_or_default(),
-            vps.points.map(|count| count.to_string()).unwrap_or_default(),
-            text_or_empty(vps.check.as_ref().map(|check| &check.state)),
+            plain(&server.name),
+            server.newest_point_at.as_ref().map(format_time).unwrap_or_default(),
+            server.points.map(|count| count.to_string()).unwrap_or_default(),
+            text_or_empty(server.check.as_ref().map(|check| &check.state)),
             taken_over,
-            text_or_empty(vps.at_source.as_ref()),
-            text_or_empty(vps.customer.as_ref()),
+            text_or_empty(server.at_source.as_ref()),
+            text_or_empty(server.customer.as_ref()),
         ]
     },
     empty: "no servers yet",
@@ -56,7 +56,7 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
         [
             short_id(&point.id),
             plain(&point.site),
-            plain(&point.vps.name),
+            plain(&point.server.name),
             format_time(&point.taken_at),
             format_seconds(point.age_seconds),
             format_time(&point.held_until),
@@ -111,13 +111,13 @@ pub(super) fn print_site(site: &Site) {
     ]);
     println!("");
     SERVER_TABLE.print_text(&site.servers);
-    for (vps, lost) in site
+    for (server, lost) in site
         .servers
         .iter()
-        .filter(|vps| !vps.taken_over)
-        .filter_map(|vps| Some((vps, vps.would_lose.as_ref()?)))
+        .filter(|server| !server.taken_over)
+        .filter_map(|server| Some((server, server.would_lose.as_ref()?)))
     {
-        println!("attention: a takeover would start {} without {}", plain(&vps.name), plain(lost));
+        println!("attention: a takeover would start {} without {}", plain(&server.name), plain(lost));
     }
     print_attention(site);
 }
@@ -135,7 +135,7 @@ pub(super) fn print_attention(site: &Site) {
     for network in site.networks.iter().filter(|own| own.to.is_none()).map(|own| plain(&own.network)) {
         println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
     }
-    let taken = Vec::from_iter(site.servers.iter().filter(|vps| vps.taken_over).map(|vps| plain(&vps.name)));
+    let taken = Vec::from_iter(site.servers.iter().filter(|server| server.taken_over).map(|server| plain(&server.name)));
     match (taken.join(", "), &site.role) {
         (none, _) if none.is_empty() => {}
         (taken, SiteRole::Target) => {

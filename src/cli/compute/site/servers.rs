@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use api_types::access::ProblemCode;
 use api_types::compute::{
-    PostSiteServers, PostSiteTakeover, SiteTasksStarted, SkippedVps, TakeoverChange, TaskStep, VpsTask,
+    PostSiteServers, PostSiteTakeover, SiteTasksStarted, SkippedServer, TakeoverChange, TaskStep, Task,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -57,8 +57,8 @@ pub struct Chosen {
     #[command(flatten)]
     site: SiteArguments,
     /// The virtual servers, by their names at the source
-    #[arg(value_name = "SERVER", value_parser = named, required_unless_present = "all")]
-    vps: Vec<String>,
+    #[arg(id = "vps", value_name = "SERVER", value_parser = named, required_unless_present = "all")]
+    servers: Vec<String>,
     /// All servers
     #[arg(long, conflicts_with = "vps")]
     all: bool,
@@ -100,8 +100,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
-    let PostSiteServers { vps, all, .. } = chosen.form();
-    let form = PostSiteTakeover { vps, all, source_is_off: true, point: point.map(str::to_owned) };
+    let PostSiteServers { servers, all, .. } = chosen.form();
+    let form = PostSiteTakeover { servers, all, source_is_off: true, point: point.map(str::to_owned) };
     let started = chosen.start("takeover", &form)?;
     let (name, mut runs_any) = (plain(&chosen.site.name), false);
     if 0 < started.allowed {
@@ -112,10 +112,10 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
         println!("attention: a part of the allowlist of {name} does not apply here: {}", plain(problem));
     }
     let followed = chosen.follow("takeover", &started, |task| {
-        let vps = display::wait_until_settled(&chosen.site.host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
-        println!("{}", display::format_location(&vps));
-        started.changes.iter().filter(|change| change.vps.id == vps.id).for_each(print_change);
-        crate::compute::forwards::print_lost(vps.lost.as_ref());
+        let server = display::wait_until_settled(&chosen.site.host, task.server.as_ref().map_or("-", |server| &server.id))?;
+        println!("{}", display::format_location(&server));
+        started.changes.iter().filter(|change| change.server.id == server.id).for_each(print_change);
+        crate::compute::forwards::print_lost(server.lost.as_ref());
         runs_any = true;
         Ok(())
     });
@@ -125,19 +125,19 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     followed
 }
 
-fn print_change(TakeoverChange { vps, former_name, former_mac, former_addresses }: &TakeoverChange) {
+fn print_change(TakeoverChange { server, former_name, former_mac, former_addresses }: &TakeoverChange) {
     let parts = [
         former_name.as_ref().map(|name| format!("the name {name}")),
         (!former_addresses.is_empty()).then(|| former_addresses.join(", ")),
         former_mac.as_ref().map(|mac| format!("the MAC address {mac}")),
     ];
     let parts = Vec::from_iter(parts.into_iter().flatten()).join(" and ");
-    println!("at its source {} had {}", plain(&vps.name), plain(&parts));
+    println!("at its source {} had {}", plain(&server.name), plain(&parts));
 }
 
 impl Chosen {
     fn form(&self) -> PostSiteServers {
-        PostSiteServers { vps: self.vps.clone(), all: self.all, to: None }
+        PostSiteServers { servers: self.servers.clone(), all: self.all, to: None }
     }
 
     fn start(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
@@ -149,7 +149,7 @@ impl Chosen {
         &self,
         verb: &str,
         SiteTasksStarted { started, .. }: &SiteTasksStarted,
-        mut print: impl FnMut(&VpsTask) -> Result<(), Failure>,
+        mut print: impl FnMut(&Task) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         if started.tasks.is_empty() && started.skipped.is_empty() {
             let name = plain(&self.site.name);
@@ -158,22 +158,22 @@ impl Chosen {
             }
             println!("{name} runs no server of this cluster");
         }
-        for vps in &started.skipped {
-            println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
+        for server in &started.skipped {
+            println!("{} is left out: {}", plain(&server.name), plain(&server.detail));
         }
         // A repeated takeover finds the servers that the first one has started.
-        let refused = started.skipped.iter().filter(|vps| {
+        let refused = started.skipped.iter().filter(|server| {
             verb != "takeover"
-                || ![ProblemCode::TakenOver.as_str(), SkippedVps::SWITCHED_OFF].contains(&vps.code.as_str())
+                || ![ProblemCode::TakenOver.as_str(), SkippedServer::SWITCHED_OFF].contains(&server.code.as_str())
         });
-        let mut failed = Vec::from_iter(refused.map(|vps| plain(&vps.name)));
+        let mut failed = Vec::from_iter(refused.map(|server| plain(&server.name)));
         for task in &started.tasks {
             if self.wait.no_wait {
                 println!("{}: started task {}", server_name(task), short_id(&task.id));
             } else if let Err(failure) =
                 wait_until_task_ends(&self.site.host, &task.id).and_then(|task| print(&task))
             {
-                if self.vps.len() == 1 {
+                if self.servers.len() == 1 {
                     return Err(failure);
                 }
                 println!("{}: {failure}", server_name(task));

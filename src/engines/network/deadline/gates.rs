@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::fencing::{FenceKey, FencedServer, LeaseGate};
 use log_format::event::Mac;
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::{BPF_NOEXIST, Classifier};
 
@@ -16,7 +16,7 @@ pub(super) type FenceWords = [u64; 7];
 
 /// A fenced port, as the kernel has it.
 pub(crate) struct FencedPort {
-    pub(crate) vps: VpsId,
+    pub(crate) server: ServerId,
     pub(crate) network: u64,
     pub(crate) address: IpAddr,
     pub(crate) gate: LeaseGate,
@@ -40,21 +40,21 @@ const fn bytes([low, high]: [u64; 2]) -> [u8; 16] {
 
 impl Classifier {
     pub(super) fn set_fence(&mut self, port: u32, fence: &FencedServer, flags: u64) -> io::Result<()> {
-        let FencedServer { vps, epoch, network, address, confirmed_at } = fence;
+        let FencedServer { server, epoch, network, address, confirmed_at } = fence;
         let mapped = match address {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => *address,
         };
-        let ([a, b], [c, d]) = (words(vps.get()), words(mapped.octets()));
+        let ([a, b], [c, d]) = (words(server.get()), words(mapped.octets()));
         let _has_one_already = self.seen.insert([a, b], [0; 4], BPF_NOEXIST);
         let entry = [a, b, epoch.get(), self.kernel_time(*confirmed_at), network_number(network), c, d];
         self.fences.insert(port, entry, flags).map_err(io::Error::other)
     }
 
     /// Forgets what the kernel has seen for all other servers.
-    pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(VpsId) -> bool) {
+    pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(ServerId) -> bool) {
         let all = Vec::from_iter(self.seen.keys().map_while(Result::ok));
-        for server in all.into_iter().filter(|server| !is_fenced(VpsId::new(bytes(*server)))) {
+        for server in all.into_iter().filter(|server| !is_fenced(ServerId::new(bytes(*server)))) {
             let _had_none = (self.seen.remove(&server), self.kept.remove(&server));
         }
     }
@@ -82,12 +82,12 @@ impl Classifier {
             asked_at: time(asked_at),
         };
         let address = Ipv6Addr::from(bytes([c, d])).to_canonical();
-        Some(FencedPort { vps: VpsId::new(bytes([a, b])), network, address, gate })
+        Some(FencedPort { server: ServerId::new(bytes([a, b])), network, address, gate })
     }
 
     /// Moves on what the fence agent has set for a server: the start of its lease, and its epoch.
-    pub(crate) fn keep(&mut self, vps: VpsId, renewed_at: Option<Duration>, epoch: Epoch) -> io::Result<()> {
-        let server = words(vps.get());
+    pub(crate) fn keep(&mut self, server_id: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> io::Result<()> {
+        let server = words(server_id.get());
         let [before, known] = self.kept.get(&server, 0).unwrap_or_default();
         let renewed_at = renewed_at.map_or(before, |at| before.max(self.kernel_time(at)));
         self.kept.insert(server, [renewed_at, known.max(epoch.get())], 0).map_err(io::Error::other)

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use engine_protocol::{Isolation, with_usual_sip_ports};
 use ipnet::IpNet;
 use log_format::event::PortRange;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::settings::Settings;
 
@@ -26,8 +26,8 @@ pub(crate) struct Access<'a> {
 }
 
 impl<'a> Access<'a> {
-    pub(crate) fn of(isolation: &'a Isolation, vps: VpsId, settings: &Settings) -> Self {
-        let reach = isolation.servers.iter().find(|reach| reach.vps == vps);
+    pub(crate) fn of(isolation: &'a Isolation, server_id: ServerId, settings: &Settings) -> Self {
+        let reach = isolation.servers.iter().find(|reach| reach.server == server_id);
         let is_all_open = reach.is_some_and(|reach| reach.networks.is_none());
         let private = if is_all_open { &[] } else { isolation.private_networks.as_slice() };
         let mut open = reach.and_then(|reach| reach.networks.clone()).unwrap_or_default();
@@ -36,8 +36,8 @@ impl<'a> Access<'a> {
             open.extend(private.iter().filter(|network| network.contains(&own.addr())));
         }
         let reaches_console = reach.is_some_and(|reach| reach.console);
-        let is_unplugged = isolation.unplugged.contains(&vps);
-        let admitted = isolation.inbound.servers.iter().find(|server| server.vps == vps);
+        let is_unplugged = isolation.unplugged.contains(&server_id);
+        let admitted = isolation.inbound.servers.iter().find(|server| server.server == server_id);
         let own_sip_ports = admitted.into_iter().flat_map(|server| &server.sip_ports);
         let sip_ports = with_usual_sip_ports(own_sip_ports.chain(&isolation.inbound.sip_ports).copied());
         let phones = admitted.map(|server| server.phones.as_slice()).unwrap_or_default();

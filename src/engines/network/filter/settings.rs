@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{AddressFilter, AllowedAddress, EngineKind, InboundPorts, Mac, Trunks, VpsOption};
+use log_format::event::{AddressFilter, AllowedAddress, EngineKind, InboundPorts, Mac, Trunks, ServerOption};
 use serde::{Deserialize, Serialize};
 
 /// The most former MAC addresses of a card that are kept for their link-local addresses.
@@ -78,13 +78,13 @@ impl Settings {
         let options = &definition.options;
         let (tolls, emergency_numbers) = toll_prefixes(options).unwrap_or_default();
         Self {
-            mode: VpsOption::address_filter(options).copied().unwrap_or_default(),
-            allowed: VpsOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
-            mbps: VpsOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
-            trunks: VpsOption::trunks(options).copied().unwrap_or_default(),
+            mode: ServerOption::address_filter(options).copied().unwrap_or_default(),
+            allowed: ServerOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
+            mbps: ServerOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
+            trunks: ServerOption::trunks(options).copied().unwrap_or_default(),
             tolls,
             emergency_numbers,
-            ports: VpsOption::ports(options).cloned().unwrap_or_default(),
+            ports: ServerOption::ports(options).cloned().unwrap_or_default(),
             cards: definition.cards().filter_map(card).collect(),
             more_addresses: Vec::new(),
         }
@@ -189,15 +189,15 @@ impl Card {
 }
 
 /// With the emergency numbers; `None` if no destination is closed.
-fn toll_prefixes(options: &[VpsOption]) -> Option<(Vec<TollPrefix>, Vec<String>)> {
-    let stop = VpsOption::toll_stop(options);
-    let closed = numbering::Closed { is_home_only: VpsOption::home_only(options).is_some(), stop };
+fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<String>)> {
+    let stop = ServerOption::toll_stop(options);
+    let closed = numbering::Closed { is_home_only: ServerOption::home_only(options).is_some(), stop };
     closed.has_any().then_some(())?;
-    let always = VpsOption::always_call(options).map_or(&[][..], |countries| &countries.0);
-    let prefixes = VpsOption::trunk_prefixes(options).map(|set| set.0.clone()).unwrap_or_default();
+    let always = ServerOption::always_call(options).map_or(&[][..], |countries| &countries.0);
+    let prefixes = ServerOption::trunk_prefixes(options).map(|set| set.0.clone()).unwrap_or_default();
     let is_e164 = stop.is_some_and(|stop| stop.is_e164);
     let format = numbering::TrunkFormat { prefixes, is_e164, is_confirmed: true };
-    let plan = numbering::Plan::new(VpsOption::home_country(options).and_then(|home| home.0), always, format);
+    let plan = numbering::Plan::new(ServerOption::home_country(options).and_then(|home| home.0), always, format);
     let stored = |numbering::Prefix { text, digits, is_toll }| TollPrefix { text, digits, is_toll };
     let prefixes = plan.prefixes(closed).into_iter().map(stored).collect();
     Some((prefixes, plan.emergency_numbers().map(str::to_owned).collect()))

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use engine_protocol::fencing::SipTarget;
 use ipnet::IpNet;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::net::{self, SendFlags};
 
 use super::{RESPONSE_START, options_request};
@@ -24,13 +24,13 @@ struct Question {
 
 /// It has at most one question for each server of the agent's orders.
 #[derive(Default)]
-pub(crate) struct Questions(BTreeMap<VpsId, Question>);
+pub(crate) struct Questions(BTreeMap<ServerId, Question>);
 
 impl Questions {
     /// Sends or repeats the question for a server in this subnet.
     pub(crate) fn ask(&mut self, target: &SipTarget, subnet: IpNet, now: Duration) -> io::Result<()> {
         let mut flags = SendFlags::empty();
-        let question = match self.0.entry(target.vps) {
+        let question = match self.0.entry(target.server) {
             Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
             Entry::Occupied(entry) => {
                 // Otherwise the kernel would check the server's MAC address, outside the budget.
@@ -44,9 +44,9 @@ impl Questions {
     }
 
     /// The servers that have answered since the last call, with any status.
-    pub(crate) fn take_answered(&mut self, now: Duration) -> Vec<VpsId> {
+    pub(crate) fn take_answered(&mut self, now: Duration) -> Vec<ServerId> {
         let answered = self.0.extract_if(.., |_, question| question.is_answered());
-        let answered = answered.map(|(vps, _)| vps).collect();
+        let answered = answered.map(|(server, _)| server).collect();
         self.0.retain(|_, question| now < question.sent_at + TIMEOUT);
         answered
     }

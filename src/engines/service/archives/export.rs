@@ -4,7 +4,7 @@ use std::path::Path;
 
 use engine_protocol::Manifest;
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::leftovers::{Leftover, Removal};
 use crate::context::CallContext;
@@ -37,22 +37,22 @@ impl Service {
     /// Calls `read` with the files of a container as they are now, while it runs on.
     pub(in crate::service) fn with_copy_of_volume<T>(
         &self,
-        vps: VpsId,
+        server: ServerId,
         context: &CallContext,
         read: impl FnOnce(&Path) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let (pool, _) = self.container_volume(vps)?;
-        let (point, _removal) = self.temporary_point(&pool, vps)?;
-        self.take_temporary_snapshot(&pool, vps, point, context)?;
-        read(self.open_snapshot(&pool, (vps, point), context)?.path())
+        let (pool, _) = self.container_volume(server)?;
+        let (point, _removal) = self.temporary_point(&pool, server)?;
+        self.take_temporary_snapshot(&pool, server, point, context)?;
+        read(self.open_snapshot(&pool, (server, point), context)?.path())
     }
 
     /// The id for a temporary snapshot, and what removes that snapshot.
-    fn temporary_point(&self, pool: &str, vps: VpsId) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
+    fn temporary_point(&self, pool: &str, server: ServerId) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
         let mut id = [TEMPORARY_PREFIX; 2];
         getrandom::fill(&mut id[1]).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let point = RecoveryPointId::new(id.as_flattened().try_into().unwrap_or_default());
-        Ok((point, self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: Some(point) })?))
+        Ok((point, self.note_leftover(Leftover { pool: pool.to_owned(), server, point: Some(point) })?))
     }
 
     /// Takes a snapshot with the hook and the pause of any other. It only reads the volume, so it
@@ -60,12 +60,12 @@ impl Service {
     fn take_temporary_snapshot(
         &self,
         pool: &str,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (store, server_dir) = (self.pools.get(pool)?, self.server_dirs.of(vps));
-        let _lock = self.locks.take(vps, LockKind::Volume, context)?;
+        let (store, server_dir) = (self.pools.get(pool)?, self.server_dirs.of(server));
+        let _lock = self.locks.take(server, LockKind::Volume, context)?;
         self.finish_interrupted_work(&server_dir);
         let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
         self.with_snapshot_hook(&server_dir, context, take)
@@ -78,9 +78,9 @@ impl Service {
         manifest: &Manifest,
         session: &Session,
     ) -> Result<(), Problem> {
-        let (store, vps) = (self.pools.get(pool)?, manifest.id);
+        let (store, server) = (self.pools.get(pool)?, manifest.id);
         match store.kind() {
-            StoreKind::Qcow2 => store.read_snapshot(vps, point, &|folder| {
+            StoreKind::Qcow2 => store.read_snapshot(server, point, &|folder| {
                 if !layers::is_layered(folder) {
                     return self.send_archive(folder, manifest, session);
                 }
@@ -93,7 +93,7 @@ impl Service {
             }),
             // The draft shares the snapshot's data, and stays whole if the snapshot is dropped.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
-                let copy = session.cancelling(|context| self.open_snapshot(pool, (vps, point), context))?;
+                let copy = session.cancelling(|context| self.open_snapshot(pool, (server, point), context))?;
                 self.send_archive(copy.path(), manifest, session)
             }
         }

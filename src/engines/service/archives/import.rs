@@ -62,7 +62,7 @@ impl Imports {
     fn open(&self, fence: Fence) -> Result<(), Problem> {
         let mut imports = held(&self.0);
         if imports.iter().any(|import| import.fence == fence && matches!(import.state, State::Open)) {
-            return Err(invalid(format!("another upload for {} is under way", fence.vps)));
+            return Err(invalid(format!("another upload for {} is under way", fence.server)));
         }
         let mut ended = 0;
         imports.retain(|import| {
@@ -112,7 +112,7 @@ impl Service {
                 Some(State::Open) => {}
                 Some(State::Ended(_)) if self.has_volume_of(fence) == Ok(true) => return Ok(()),
                 Some(State::Ended(result)) => {
-                    return result.and(Err(failed(format!("the imported volume of {} is gone", fence.vps))));
+                    return result.and(Err(failed(format!("the imported volume of {} is gone", fence.server))));
                 }
                 // An earlier service may have made the volume.
                 None if !std::mem::replace(&mut has_polled, true) && self.has_volume_of(fence)? => {
@@ -131,7 +131,7 @@ impl Service {
     fn has_volume_of(&self, fence: Fence) -> Result<bool, Problem> {
         match self.fences.admit(fence)?.volume {
             Some((pool, epoch)) if epoch == fence.epoch => {
-                Ok(self.pools.get(&pool)?.volume(fence.vps)?.is_some())
+                Ok(self.pools.get(&pool)?.volume(fence.server)?.is_some())
             }
             Some(_) | None => Ok(false),
         }
@@ -181,10 +181,10 @@ impl Service {
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let (server, store) = (fence.server, self.pools.get(pool)?);
         let _lock = self.lock(fence, LockKind::Volume, context)?;
-        if let Some((_, folder)) = self.find_volume(vps)? {
-            return Err(invalid(format!("{vps} has a volume here already, in {}", folder.display())));
+        if let Some((_, folder)) = self.find_volume(server)? {
+            return Err(invalid(format!("{server} has a volume here already, in {}", folder.display())));
         }
         session.accept()?;
         let archive = (sent == ArchiveContents::Export).then(|| Incoming::begin(session.input())).transpose()?;
@@ -200,9 +200,9 @@ impl Service {
             )));
         }
         self.fences.record_volume(fence, Some(pool))?;
-        let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: None })?;
-        let draft = store.draft(vps, None, context)?;
-        let original = archive.as_ref().map_or(vps, |archive| archive.manifest.id);
+        let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), server, point: None })?;
+        let draft = store.draft(server, None, context)?;
+        let original = archive.as_ref().map_or(server, |archive| archive.manifest.id);
         if let Some(archive) = archive {
             archive.unpack(&draft, disk_bytes, context)?;
         } else {
@@ -225,6 +225,6 @@ impl Service {
         engine(store.kind().engine()).fill(&draft, &source, context)?;
         context.check()?;
         self.fences.admit(fence)?;
-        store.finish(vps).map(drop)
+        store.finish(server).map(drop)
     }
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::problem::IoContext;
@@ -18,7 +18,8 @@ const RECORDS_FOLDER: &str = "archive-leftovers";
 #[derive(Serialize, Deserialize)]
 pub(super) struct Leftover {
     pub(super) pool: String,
-    pub(super) vps: VpsId,
+    #[serde(rename = "vps")]
+    pub(super) server: ServerId,
     /// The temporary snapshot; `None`: the server's draft, unless it has become its volume.
     pub(super) point: Option<RecoveryPointId>,
 }
@@ -33,7 +34,7 @@ impl Service {
     pub(super) fn note_leftover(&self, leftover: Leftover) -> Result<Removal<'_>, Problem> {
         let folder = self.server_dirs.directory.join(RECORDS_FOLDER);
         fs::create_dir_all(&folder).failed_to("make the folder for the records of archives")?;
-        let record = folder.join(format!("{}-{}.json", leftover.vps, leftover.point.unwrap_or_default()));
+        let record = folder.join(format!("{}-{}.json", leftover.server, leftover.point.unwrap_or_default()));
         records::write(&record, &leftover).map(|()| Removal { service: self, record })
     }
 
@@ -47,13 +48,13 @@ impl Service {
 
     fn remove_leftover(&self, record: &Path) -> Result<(), Problem> {
         // If the service was killed while it wrote the record, nothing was made.
-        if let Ok(Some(Leftover { pool, vps, point })) = records::read(record) {
+        if let Ok(Some(Leftover { pool, server, point })) = records::read(record) {
             // In a pool that is no longer mounted, the leftover would seem to be gone.
             self.free_bytes(&pool)?;
             let store = self.pools.get(&pool)?;
             match point {
-                Some(point) => store.remove_snapshot(vps, point)?,
-                None if store.volume(vps)?.is_none() => store.wipe(vps)?,
+                Some(point) => store.remove_snapshot(server, point)?,
+                None if store.volume(server)?.is_none() => store.wipe(server)?,
                 None => {}
             }
         }

@@ -5,7 +5,7 @@ use std::fs::File;
 use engine_protocol::ImportResult;
 use engine_protocol::session::Frame;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::images::passes::{self, Incoming};
 use crate::problem::{IoContext, failed, invalid};
@@ -14,20 +14,20 @@ use crate::service::session::Session;
 use crate::service::{Service, guest};
 
 impl Service {
-    pub(super) fn list_files(&self, vps: VpsId, session: &Session) -> Result<(), Problem> {
-        let (_, volume) = self.container_volume(vps)?;
+    pub(super) fn list_files(&self, server: ServerId, session: &Session) -> Result<(), Problem> {
+        let (_, volume) = self.container_volume(server)?;
         session.accept()?;
         session.cancelling(|context| passes::list(&volume, session, context))
     }
 
     pub(super) fn receive_pass(
         &self,
-        vps: VpsId,
+        server: ServerId,
         has_changes: bool,
         disk_bytes: Option<u64>,
         session: &Session,
     ) -> Result<(), Problem> {
-        let (epoch, server_dir) = (self.fences.epoch(vps)?, self.server_dirs.of(vps));
+        let (epoch, server_dir) = (self.fences.epoch(server)?, self.server_dirs.of(server));
         let require_stopped = || match guest(&server_dir) {
             Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
             None => Ok(()),
@@ -35,14 +35,14 @@ impl Service {
         let arrival = session.cancelling(|context| {
             session.accept()?;
             // The lock keeps the pass out of snapshots until it is whole.
-            let _volume = self.locks.take(vps, LockKind::Volume, context)?;
-            let (pool, volume) = require_stopped().and_then(|()| self.container_volume(vps))?;
+            let _volume = self.locks.take(server, LockKind::Volume, context)?;
+            let (pool, volume) = require_stopped().and_then(|()| self.container_volume(server))?;
             let incoming = Incoming { input: session.input(), has_changes, disk_bytes, reader: self.user };
             let staged = incoming.stage(&volume, context)?;
             staged.check_identity(&volume)?;
-            let _power = self.locks.take(vps, LockKind::Power, context)?;
+            let _power = self.locks.take(server, LockKind::Power, context)?;
             require_stopped()?;
-            if self.fences.epoch(vps)? != epoch {
+            if self.fences.epoch(server)? != epoch {
                 return Err(failed("the server was moved or rolled back during the pass; try again"));
             }
             let arrival = staged.apply(&volume)?;

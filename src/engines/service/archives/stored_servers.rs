@@ -4,7 +4,7 @@ use std::path::Path;
 
 use engine_protocol::{StoredCopy, StoredServer};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::export::is_temporary;
 use crate::context::CallContext;
@@ -24,16 +24,16 @@ const MAX_READERS: usize = 16;
 
 impl Service {
     pub(super) fn stored_servers(&self, pool: &str, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
-        if let Some((shared, vps)) = parts_of(pool) {
-            return self.stored_server_in_image(&*self.pools.shared(shared)?, vps).map(Vec::from_iter);
+        if let Some((shared, server)) = parts_of(pool) {
+            return self.stored_server_in_image(&*self.pools.shared(shared)?, server).map(Vec::from_iter);
         }
         if let Ok(shared) = self.pools.shared(pool) {
             return self.stored_servers_in_ceph(&shared, context);
         }
         let (store, mut stored_servers, mut count) = (self.pools.get(pool)?, Vec::new(), 0);
-        for vps in store.servers()? {
+        for server in store.servers()? {
             context.check()?;
-            let stored_server = self.stored_server(store.as_ref(), vps)?;
+            let stored_server = self.stored_server(store.as_ref(), server)?;
             count += stored_server.copies.len();
             if MAX_COPIES < count {
                 return Err(invalid(format!("the pool has more than {MAX_COPIES} volumes and snapshots")));
@@ -46,9 +46,9 @@ impl Service {
     /// An image that cannot be read, such as a half-made one, does not hide the others.
     fn stored_servers_in_ceph(&self, pool: &SharedPool, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
         let all = pool.foreign_servers()?;
-        let read = |vps: &VpsId| {
-            let warn = |problem: &Problem| tracing::warn!(%vps, "cannot read an image: {problem}");
-            context.check().and_then(|()| self.stored_server_in_image(pool, *vps)).inspect_err(warn).ok()?
+        let read = |server: &ServerId| {
+            let warn = |problem: &Problem| tracing::warn!("vps" = %server, "cannot read an image: {problem}");
+            context.check().and_then(|()| self.stored_server_in_image(pool, *server)).inspect_err(warn).ok()?
         };
         let found = std::thread::scope(|scope| {
             let parts = all.chunks(all.len().div_ceil(MAX_READERS).max(1));
@@ -59,36 +59,36 @@ impl Service {
     }
 
     /// The snapshots in an image go where its server goes, so an image without a volume is left out.
-    fn stored_server_in_image(&self, pool: &SharedPool, vps: VpsId) -> Result<Option<StoredServer>, Problem> {
-        let found = pool.read_unused(vps, |store, claimed| {
-            self.stored_server(store, vps).map(|own| StoredServer { epoch: own.epoch.max(claimed.next()), ..own })
+    fn stored_server_in_image(&self, pool: &SharedPool, server: ServerId) -> Result<Option<StoredServer>, Problem> {
+        let found = pool.read_unused(server, |store, claimed| {
+            self.stored_server(store, server).map(|own| StoredServer { epoch: own.epoch.max(claimed.next()), ..own })
         })?;
         Ok(found.filter(|own| own.copies.iter().any(|copy| copy.point.is_none())))
     }
 
-    fn stored_server(&self, store: &dyn VolumeStore, vps: VpsId) -> Result<StoredServer, Problem> {
+    fn stored_server(&self, store: &dyn VolumeStore, server: ServerId) -> Result<StoredServer, Problem> {
         let (home, engine, mut copies) = (store.home(), store.kind().engine(), Vec::new());
         // The snapshot of an image has the id of its volume.
-        let points = store.snapshots(vps)?.into_iter().map(|snapshot| snapshot.point);
-        for point in points.filter(|point| !is_temporary(*point) && point.get() != vps.get()) {
-            let manifest = manifests::read(&home, vps, Some(point));
+        let points = store.snapshots(server)?.into_iter().map(|snapshot| snapshot.point);
+        for point in points.filter(|point| !is_temporary(*point) && point.get() != server.get()) {
+            let manifest = manifests::read(&home, server, Some(point));
             let made_at =
-                manifest.as_ref().map_or_else(|| store.made_at(vps, point), |own| Ok(own.taken_at))?;
+                manifest.as_ref().map_or_else(|| store.made_at(server, point), |own| Ok(own.taken_at))?;
             copies.push(StoredCopy { point: Some(point), made_at, manifest });
         }
-        let (newest, volume) = (copies.last().and_then(|copy| copy.point), store.volume(vps)?);
+        let (newest, volume) = (copies.last().and_then(|copy| copy.point), store.volume(server)?);
         if let Some(folder) = &volume {
             copies.push(StoredCopy {
                 point: None,
                 made_at: modified_at(folder)?,
-                manifest: manifests::read(&home, vps, None),
+                manifest: manifests::read(&home, server, None),
             });
         }
         let name = std::cell::Cell::new(None);
         if engine == EngineKind::Lxc && copies.iter().all(|copy| copy.manifest.is_none()) {
             match (&volume, newest) {
                 (Some(folder), _) => name.set(host_name(folder)),
-                (None, Some(point)) => store.read_snapshot(vps, point, &|folder| {
+                (None, Some(point)) => store.read_snapshot(server, point, &|folder| {
                     name.set(host_name(folder));
                     Ok(())
                 })?,
@@ -96,8 +96,8 @@ impl Service {
             }
         }
         let epoch =
-            Epoch::new(self.fences.epoch(vps)?.get().saturating_add(self.fences.is_wiped(vps).into()));
-        Ok(StoredServer { vps, engine, epoch, copies, host_name: name.into_inner() })
+            Epoch::new(self.fences.epoch(server)?.get().saturating_add(self.fences.is_wiped(server).into()));
+        Ok(StoredServer { server, engine, epoch, copies, host_name: name.into_inner() })
     }
 }
 

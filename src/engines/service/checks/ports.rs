@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use engine_protocol::{Guard, Inbound, Isolation, RunConfig};
-use log_format::event::{AllowedAddresses, InboundPorts, ReachRule, PortRange, Problem, VpsOption};
+use log_format::event::{AllowedAddresses, InboundPorts, ReachRule, PortRange, Problem, ServerOption};
 
 use crate::problem::invalid;
 
@@ -19,12 +19,12 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     if pairs.any(|(one, next)| one.number == next.number && one.vlan != next.vlan) {
         return Err(invalid("all addresses of a card must be in one VLAN"));
     }
-    if VpsOption::allowed_addresses(&definition.options)
+    if ServerOption::allowed_addresses(&definition.options)
         .is_some_and(|list| list.0.len() > AllowedAddresses::MAX)
     {
         return Err(invalid(format!("a server has at most {} allowed addresses", AllowedAddresses::MAX)));
     }
-    VpsOption::ports(&definition.options).map_or(Ok(()), check_rules)
+    ServerOption::ports(&definition.options).map_or(Ok(()), check_rules)
 }
 
 fn check_rules(ports: &InboundPorts) -> Result<(), Problem> {

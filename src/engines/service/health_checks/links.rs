@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::NicConfig;
 use log_format::event::{EngineKind, Mac, Problem};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{misses_gateway, route_inside};
 use crate::engine::{Guest, ServerDir};
@@ -33,7 +33,7 @@ const PAUSE_WITHOUT_GATEWAY: Duration = Duration::from_secs(60);
 
 /// It has at most one link for each running server.
 #[derive(Default)]
-pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<VpsId, Arc<Link>>>);
+pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<ServerId, Arc<Link>>>);
 
 pub(super) struct Link {
     key: Key,
@@ -73,26 +73,26 @@ struct ServerPort {
 
 impl Service {
     /// The phones' way to a running server, also in a test boot. The first call of a run makes it.
-    pub(in crate::service) fn route_to(&self, vps: VpsId, card: &NicConfig) -> Result<SipRoute, Problem> {
-        let server_dir = self.server_dirs.of(vps);
+    pub(in crate::service) fn route_to(&self, server: ServerId, card: &NicConfig) -> Result<SipRoute, Problem> {
+        let server_dir = self.server_dirs.of(server);
         let main = guest(&server_dir).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
         if card.bridge.is_some() {
-            self.require_lease(vps)?;
+            self.require_lease(server)?;
         }
-        let link = self.private_links.of(vps, main.engine, main.identity.0, card);
+        let link = self.private_links.of(server, main.engine, main.identity.0, card);
         let network = link.open(&server_dir, card)?;
         Ok(SipRoute::from_outside(network, card.address.addr(), link.next_rotation()))
     }
 
     /// A container may get another port or MAC address while it runs.
-    pub(super) fn forget_link_if_outdated(self: &Arc<Self>, vps: VpsId) {
-        let link = held(&self.private_links.0).get(&vps).cloned();
+    pub(super) fn forget_link_if_outdated(self: &Arc<Self>, server: ServerId) {
+        let link = held(&self.private_links.0).get(&server).cloned();
         let Some(link) = link.filter(|link| link.is_comparison_due()) else {
             return;
         };
         let _left_for_the_next_question = spawn_background(self, move |service| {
             let Some(Ok(LinkNamespace { end: Some(then), .. })) = link.made.get() else { return };
-            let now = guest(&service.server_dirs.of(vps)).and_then(|guest| ServerPort::of(guest.as_ref(), then.mac).ok());
+            let now = guest(&service.server_dirs.of(server)).and_then(|guest| ServerPort::of(guest.as_ref(), then.mac).ok());
             if now.is_some_and(|now| now != *then) {
                 held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
             }
@@ -102,11 +102,11 @@ impl Service {
 
 impl PrivateLinks {
     /// The link to a card in the run with this PID. It may have yet to be opened.
-    pub(super) fn of(&self, vps: VpsId, engine: EngineKind, run: u32, card: &NicConfig) -> Arc<Link> {
+    pub(super) fn of(&self, server: ServerId, engine: EngineKind, run: u32, card: &NicConfig) -> Arc<Link> {
         let gateway = (engine == EngineKind::Qemu).then_some(card.gateway);
         let key = Key { run, mac: card.mac, gateway, is_isolated: card.bridge.is_none() };
         let mut links = held(&self.0);
-        if let Some(link) = links.get(&vps).filter(|link| link.key == key && !link.is_retry_due()) {
+        if let Some(link) = links.get(&server).filter(|link| link.key == key && !link.is_retry_due()) {
             return Arc::clone(link);
         }
         let link = Arc::new(Link {
@@ -117,25 +117,25 @@ impl PrivateLinks {
             compared_at: Mutex::new(None),
             paused_at: Mutex::new(None),
         });
-        links.insert(vps, Arc::clone(&link));
+        links.insert(server, Arc::clone(&link));
         link
     }
 
-    pub(super) fn note_missing_gateway(&self, vps: VpsId) {
-        if let Some(link) = held(&self.0).get(&vps).filter(|link| link.is_settled()) {
+    pub(super) fn note_missing_gateway(&self, server: ServerId) {
+        if let Some(link) = held(&self.0).get(&server).filter(|link| link.is_settled()) {
             held(&link.paused_at).get_or_insert_with(Instant::now);
         }
     }
 
     /// Removes the links of servers that have ended. A test boot removes its own.
-    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<VpsId, LiveRun>) {
-        held(&self.0).retain(|vps, link| {
-            link.key.is_isolated || runs.get(vps).is_some_and(|run| run.id == link.key.run)
+    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<ServerId, LiveRun>) {
+        held(&self.0).retain(|server, link| {
+            link.key.is_isolated || runs.get(server).is_some_and(|run| run.id == link.key.run)
         });
     }
 
-    pub(in crate::service) fn forget_isolated(&self, vps: VpsId) {
-        held(&self.0).retain(|own, link| *own != vps || !link.key.is_isolated);
+    pub(in crate::service) fn forget_isolated(&self, server: ServerId) {
+        held(&self.0).retain(|own, link| *own != server || !link.key.is_isolated);
     }
 }
 
@@ -147,7 +147,7 @@ impl Link {
 
     /// Makes the link, or waits for the thread that does. Returns its network namespace.
     pub(super) fn open(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
-        let warn = |problem: &Problem| tracing::warn!(vps = %server_dir.vps, "cannot ask a server through its port: {problem}");
+        let warn = |problem: &Problem| tracing::warn!("vps" = %server_dir.server, "cannot ask a server through its port: {problem}");
         let made = self.made.get_or_init(|| self.make(server_dir, card).inspect_err(warn));
         made.as_ref().map(|made| Arc::clone(&made.network)).map_err(Problem::clone)
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::ServerDir;
@@ -21,7 +21,7 @@ const FILE: &str = "check-traffic.json";
 const SAVE_AFTER_BYTES: u64 = 256 << 10;
 
 #[derive(Default)]
-pub(in crate::service) struct CheckTraffic(Mutex<BTreeMap<VpsId, Tally>>);
+pub(in crate::service) struct CheckTraffic(Mutex<BTreeMap<ServerId, Tally>>);
 
 /// All counts are as the port has them.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -48,11 +48,11 @@ impl CheckTraffic {
         let of_port = *traffic.get(&port.number)?;
         let link = private_link::leading_to(links, port)
             .and_then(|link| Some((link.number, *traffic.get(&link.number)?)));
-        let known = held(&self.0).get(&server_dir.vps).copied();
+        let known = held(&self.0).get(&server_dir.server).copied();
         let before = known.or_else(|| saved(server_dir)).filter(|tally| tally.port == port.number);
         let before = before.unwrap_or(Tally { port: port.number, ..Tally::default() });
         let tally = before.after(of_port, link);
-        held(&self.0).insert(server_dir.vps, tally);
+        held(&self.0).insert(server_dir.server, tally);
         if before.of_checks.sent_bytes / SAVE_AFTER_BYTES != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES {
             let _stays_in_memory =
                 records::replace_without_sync(&server_dir.folder.join(FILE), &(boot_id(), tally));
@@ -60,8 +60,8 @@ impl CheckTraffic {
         Some(tally.rest)
     }
 
-    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<VpsId, LiveRun>) {
-        held(&self.0).retain(|vps, _| runs.contains_key(vps));
+    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<ServerId, LiveRun>) {
+        held(&self.0).retain(|server, _| runs.contains_key(server));
     }
 }
 

@@ -25,11 +25,11 @@ impl Service {
     pub(super) fn send_machine(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
         let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
         let (_volume, _power, server_dir) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.vps));
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.server));
         // The target would not know that it has to thaw the machine.
         agent::thaw_at(&server_dir)?;
-        self.flush_image(fence.vps);
-        let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&server_dir)?);
+        self.flush_image(fence.server);
+        let ((hardware, volume), mut side) = (self.describe_machine(fence.server)?, Side::source(&server_dir)?);
         let pair = || UnixStream::pair().failed_to("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
         let sent = with_link(session, |link, pumps| {
@@ -52,7 +52,7 @@ impl Service {
         });
         drop(side);
         if let Err(problem) = migration::give_up(&server_dir) {
-            tracing::warn!(vps = %fence.vps, "cannot clean up after a live move: {problem}");
+            tracing::warn!("vps" = %fence.server, "cannot clean up after a live move: {problem}");
         }
         sent
     }

@@ -55,14 +55,14 @@ impl Service {
         checks::check_definition(definition)?;
         let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
         let (_volume, _power, server_dir) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.vps));
-        self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.server));
+        self.shutdown.allow_start().and(self.leases.allow_start(fence.server))?;
         self.settle_arrival(&server_dir)?;
-        if let Some((_, folder)) = self.find_volume(fence.vps)? {
+        if let Some((_, folder)) = self.find_volume(fence.server)? {
             let folder = folder.display();
             return Err(invalid(format!(
                 "{} has a volume here already; remove {folder} if it is not needed",
-                fence.vps
+                fence.server
             )));
         }
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
@@ -77,7 +77,7 @@ impl Service {
         pumps: &Pumps<'_, '_>,
         (fence, definition): (Fence, &RunConfig),
     ) -> Result<(), Problem> {
-        let (server_dir, context, never_cancel) = (self.server_dirs.of(fence.vps), CallContext::default(), || Ok(()));
+        let (server_dir, context, never_cancel) = (self.server_dirs.of(fence.server), CallContext::default(), || Ok(()));
         let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(unexpected_message()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
@@ -90,12 +90,12 @@ impl Service {
         } else {
             let store = self.pools.get(&definition.pool)?;
             self.fences.record_volume(fence, Some(&definition.pool))?;
-            fill(&store.draft(fence.vps, None, &context)?).and_then(|()| store.finish(fence.vps))?
+            fill(&store.draft(fence.server, None, &context)?).and_then(|()| store.finish(fence.server))?
         };
         let launch = || qemu::launch(&server_dir, &machine.definition, &volume, Some(&machine));
         bridges::check_all(&machine.definition)?;
         self.boot_with(fence, &machine.definition, launch)?;
-        self.take_over_deadlines(fence.vps);
+        self.take_over_deadlines(fence.server);
         self.filters.follow(&server_dir, definition)?;
         limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
         let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
@@ -112,7 +112,7 @@ impl Service {
         link.send(&Message::Ready)?;
         side.await_machine(&|| link.check())?;
         // Once the source has this message, only the log can give the machine back to it.
-        self.fences.admit(fence).and(self.leases.allow_start(fence.vps))?;
+        self.fences.admit(fence).and(self.leases.allow_start(fence.server))?;
         link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
         let Message::Go(millis) = link.receive(&is_there)? else { return Err(unexpected_message()) };
         side.resume()?;
@@ -121,7 +121,7 @@ impl Service {
 
     pub(super) fn conclude(&self, fence: Fence, context: &CallContext) -> Result<Option<u32>, Problem> {
         let _volume = self.lock(fence, LockKind::Volume, context)?;
-        let (_power, server_dir) = (self.lock(fence, LockKind::Power, context)?, self.server_dirs.of(fence.vps));
+        let (_power, server_dir) = (self.lock(fence, LockKind::Power, context)?, self.server_dirs.of(fence.server));
         self.settle_arrival(&server_dir)?;
         let arrival = records::read::<Arrival>(&Mark::Arrived.path(&server_dir))?;
         Ok(arrival
@@ -134,7 +134,7 @@ impl Service {
     pub(in crate::service) fn settle_arrivals(&self) {
         for server_dir in self.server_dirs.all() {
             if let Err(problem) = self.settle_arrival(&server_dir) {
-                tracing::warn!(vps = %server_dir.vps, "cannot clean up after a live move: {problem}");
+                tracing::warn!("vps" = %server_dir.server, "cannot clean up after a live move: {problem}");
             }
         }
     }
@@ -149,8 +149,8 @@ impl Service {
             return note_arrival(server_dir, noted.unwrap_or(arrival));
         }
         self.stop_locked(server_dir, std::time::Duration::ZERO)?;
-        if let Some(pool) = self.fences.pool_of(server_dir.vps).filter(|pool| parts_of(pool).is_none()) {
-            self.pools.get(&pool)?.wipe(server_dir.vps)?;
+        if let Some(pool) = self.fences.pool_of(server_dir.server).filter(|pool| parts_of(pool).is_none()) {
+            self.pools.get(&pool)?.wipe(server_dir.server)?;
         }
         records::remove(&server_dir.folder).failed_to("remove the server's definition")
     }

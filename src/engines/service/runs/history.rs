@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine_protocol::{RunExit, ExitCause, Gauges, ServerLiveness};
 use log_format::event::EngineKind;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::process::millis;
@@ -56,7 +56,7 @@ impl History {
     }
 
     /// The vitals of a server that is not paused; `None` if it has neither a process nor endings.
-    pub(super) fn liveness(&self, vps: VpsId, has_process: bool, now: Duration) -> Option<ServerLiveness> {
+    pub(super) fn liveness(&self, server: ServerId, has_process: bool, now: Duration) -> Option<ServerLiveness> {
         let ago = |time| millis(now.saturating_sub(time));
         let run_millis = self.run.filter(|_| has_process).map(|run| ago(run.began));
         let ending = |past: &PastRun| RunExit {
@@ -68,7 +68,7 @@ impl History {
             gauges: Gauges::default(),
             pbx: None,
             memory_kills: None,
-            vps,
+            server,
             run_millis,
             pause: None,
             endings: self.endings.iter().map(ending).collect(),
@@ -88,13 +88,13 @@ mod tests {
     }
 
     fn liveness(history: &History, second: u64) -> ServerLiveness {
-        history.liveness(VpsId::default(), true, Duration::from_secs(second)).unwrap()
+        history.liveness(ServerId::default(), true, Duration::from_secs(second)).unwrap()
     }
 
     #[test]
     fn all_endings_are_counted_and_the_last_ten_are_kept() {
         let mut history = History::default();
-        assert_eq!(history.liveness(VpsId::default(), true, Duration::ZERO), None);
+        assert_eq!(history.liveness(ServerId::default(), true, Duration::ZERO), None);
         for number in 1..=12 {
             history.run = Some(run(number * 10));
             let cause = ExitCause::Exit(number as i32);

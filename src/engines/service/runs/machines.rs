@@ -29,7 +29,7 @@ pub(super) fn follow(
     (guest, run): (Box<dyn Guest>, Run),
 ) -> Result<Follower, Problem> {
     let work = move || {
-        let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(server_dir.vps, run, change);
+        let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(server_dir.server, run, change);
         let (mut cause, mut console) = (ExitCause::Unknown, Vec::new());
         let events = Events::connect(&server_dir.folder);
         let has_events = events.is_ok();

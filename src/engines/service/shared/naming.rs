@@ -18,48 +18,48 @@ const IMPORT_WAIT: Duration = Duration::from_secs(20);
 impl Service {
     pub(in crate::service) fn name_image(&self, request: &mut EngineRequest) {
         use EngineRequest as Request;
-        let (pool, vps) = match request {
-            Request::Points { vps, pool } | Request::Measure { vps, pool, .. } => (pool, *vps),
-            Request::CheckRequirements(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.vps),
+        let (pool, server) = match request {
+            Request::Points { server, pool } | Request::Measure { server, pool, .. } => (pool, *server),
+            Request::CheckRequirements(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.server),
             Request::MakeVolume { fence, pool, .. }
             | Request::ReplaceVolume { fence, pool, .. }
             | Request::Repository(
                 _,
                 RepositoryRequest::Restore { fence, pool, .. }
                 | RepositoryRequest::Replace { fence, pool, .. },
-            ) => (pool, fence.vps),
-            Request::Repository(_, RepositoryRequest::Find { vps, pool, .. }) => (pool, *vps),
+            ) => (pool, fence.server),
+            Request::Repository(_, RepositoryRequest::Find { server, pool, .. }) => (pool, *server),
             Request::Start(fence, own) | Request::Reconfigure(fence, own) | Request::TestBoot(fence, own) => {
-                (&mut own.pool, fence.vps)
+                (&mut own.pool, fence.server)
             }
             Request::Repository(_, RepositoryRequest::Upload { pool, manifest, .. }) => (pool, manifest.id),
             _ => return,
         };
-        *pool = self.pools.name_for(pool, vps);
+        *pool = self.pools.name_for(pool, server);
     }
 
     pub(in crate::service) fn name_image_of_session(&self, request: &mut SessionRequest) {
         use SessionRequest::{Archive, Download, Migration, Repository};
-        let Some(vps) = request.vps() else { return };
+        let Some(server) = request.server() else { return };
         let pool = match request {
             Archive(
                 ArchiveSession::Import(pool, _)
                 | ArchiveSession::ImportWithin(pool, ..)
                 | ArchiveSession::MoveIn(pool, ..),
             ) => {
-                wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|own| own.has(vps)));
+                wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|own| own.has(server)));
                 pool
             }
             Download(_, Some((pool, _))) | Archive(ArchiveSession::Export(pool, _)) => pool,
             // These need only some room for a moment.
             Repository(_, RepositorySession::Download(pool, ..) | RepositorySession::Export(pool, _))
-                if self.pools.shared(pool).is_ok_and(|own| own.has(vps)) =>
+                if self.pools.shared(pool).is_ok_and(|own| own.has(server)) =>
             {
                 pool
             }
             Migration(MigrationSession::Receive(_, definition)) => &mut definition.pool,
             _ => return,
         };
-        *pool = self.pools.name_for(pool, vps);
+        *pool = self.pools.name_for(pool, server);
     }
 }

@@ -2,7 +2,7 @@
 
 use engine_protocol::OrphanedImage;
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use crate::context::CallContext;
 use crate::files;
@@ -24,29 +24,29 @@ impl Service {
     /// Returns whether the image has the wanted snapshot.
     fn clear_image(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<bool, Problem> {
         // The server's own locks stay free, so that a stalled Ceph holds up none of its copies.
-        let (vps, pool) = (wanted.fence.vps, self.pools.shared(&wanted.pool)?);
-        let other_id = VpsId::new(vps.get().map(|byte| !byte));
+        let (server, pool) = (wanted.fence.server, self.pools.shared(&wanted.pool)?);
+        let other_id = ServerId::new(server.get().map(|byte| !byte));
         let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
         let Some(store) = pool.inherit(wanted)? else { return Ok(false) };
-        if let Some((point, _)) = wanted.keep_as.zip(store.volume(vps)?) {
-            self.snapshot_unused(store.as_ref(), (vps, point), other_id, context)?;
+        if let Some((point, _)) = wanted.keep_as.zip(store.volume(server)?) {
+            self.snapshot_unused(store.as_ref(), (server, point), other_id, context)?;
         }
-        store.wipe(vps).inspect(|()| manifests::remove(&store.home(), vps, None))?;
-        let is_kept = store.snapshots(vps)?.iter().any(|own| Some(own.point) == wanted.keep_as);
+        store.wipe(server).inspect(|()| manifests::remove(&store.home(), server, None))?;
+        let is_kept = store.snapshots(server)?.iter().any(|own| Some(own.point) == wanted.keep_as);
         drop(store);
-        pool.remove_if_empty(vps, true).map(|()| is_kept)
+        pool.remove_if_empty(server, true).map(|()| is_kept)
     }
 
     /// The engine works in the folder of another id, where it finds no guest that runs.
     fn snapshot_unused(
         &self,
         store: &dyn VolumeStore,
-        (vps, point): (VpsId, RecoveryPointId),
-        other_id: VpsId,
+        (server, point): (ServerId, RecoveryPointId),
+        other_id: ServerId,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let mut server_dir = self.server_dirs.of(other_id);
-        server_dir.vps = vps;
+        server_dir.server = server;
         let taken = engine(store.kind().engine()).snapshot(&server_dir, store, point, context);
         taken.and(files::remove(&server_dir.folder))
     }

@@ -11,7 +11,7 @@ use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::subvolumes::{self, MAX_NESTED};
 use super::sysfs::{Qgroup, Sysfs};
@@ -35,7 +35,7 @@ pub(super) struct Quotas {
     marker: PathBuf,
     sysfs: OnceLock<Sysfs>,
     /// The subvolumes of each volume that has a quota. Held while a limit is changed.
-    volumes: Mutex<BTreeMap<VpsId, Subvolumes>>,
+    volumes: Mutex<BTreeMap<ServerId, Subvolumes>>,
 }
 
 struct Subvolumes {
@@ -80,7 +80,7 @@ impl Quotas {
 
     /// The quotas of these volumes. Quotas are switched on at the first call, so that a pool that
     /// only holds backups does not pay for them.
-    pub(super) fn read(&self, wanted: Vec<(VpsId, PathBuf)>) -> Result<Vec<Quota>, Problem> {
+    pub(super) fn read(&self, wanted: Vec<(ServerId, PathBuf)>) -> Result<Vec<Quota>, Problem> {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
@@ -89,11 +89,11 @@ impl Quotas {
         volumes
             .retain(|_, volume| subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.own));
         let mut quotas = Vec::new();
-        for (vps, folder) in wanted {
+        for (server, folder) in wanted {
             // A volume that is being wiped has no id any more.
             let Ok(volume) = Subvolumes::of(folder) else { continue };
-            quotas.extend(sum_of(vps, &volume.qgroups(sysfs)));
-            volumes.insert(vps, volume);
+            quotas.extend(sum_of(server, &volume.qgroups(sysfs)));
+            volumes.insert(server, volume);
         }
         Ok(quotas)
     }
@@ -109,9 +109,9 @@ impl Quotas {
     }
 
     /// Limits a volume that [`Self::read`] has returned.
-    pub(super) fn set(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
+    pub(super) fn set(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
         let volumes = held(&self.volumes);
-        let Some(volume) = volumes.get(&vps) else { return Ok(()) };
+        let Some(volume) = volumes.get(&server) else { return Ok(()) };
         // A rescan starts from zero, so a limit that is derived from its figures would be too low.
         if self.is_rescanning()? {
             return Err(still_counting());
@@ -132,9 +132,9 @@ impl Quotas {
     }
 
     /// Runs `work`, which needs a little room in a volume that may be full.
-    pub(super) fn with_slack<T>(&self, vps: VpsId, work: impl FnOnce() -> T) -> T {
+    pub(super) fn with_slack<T>(&self, server: ServerId, work: impl FnOnce() -> T) -> T {
         let volumes = held(&self.volumes);
-        let qgroup = volumes.get(&vps).and_then(|volume| self.sysfs.get()?.qgroup(volume.own));
+        let qgroup = volumes.get(&server).and_then(|volume| self.sysfs.get()?.qgroup(volume.own));
         let Some(Qgroup { id, used_bytes, limit_bytes: Some(limit), .. }) = qgroup else { return work() };
         let _work_says_what_fails = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
         let result = work();
@@ -199,7 +199,7 @@ fn still_counting() -> Problem {
 }
 
 /// The quota of a volume with these parts.
-fn sum_of(vps: VpsId, parts: &[Qgroup]) -> Option<Quota> {
+fn sum_of(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
     let sum = |field: fn(&Qgroup) -> u64| parts.iter().map(field).fold(0, u64::saturating_add);
     let (used_bytes, limit) =
         (sum(|part| part.used_bytes), sum(|part| part.limit_bytes.unwrap_or(part.used_bytes)));
@@ -208,7 +208,7 @@ fn sum_of(vps: VpsId, parts: &[Qgroup]) -> Option<Quota> {
     let is_short =
         |part: &Qgroup| part.limit_bytes.is_none_or(|own| own.saturating_sub(part.used_bytes) < least);
     Some(Quota {
-        vps,
+        server,
         used_bytes,
         unwritten_bytes: sum(|part| part.unwritten_bytes),
         limit_bytes,

@@ -293,7 +293,7 @@ fn copy(input: &mut dyn BufRead, out: &mut dyn Write, mut length: usize) -> io::
 
 #[cfg(test)]
 mod tests {
-    use log_format::ids::{RecoveryPointId, VpsId};
+    use log_format::ids::{RecoveryPointId, ServerId};
 
     use super::*;
     use crate::stores::Snapshot;
@@ -316,7 +316,7 @@ mod tests {
 
     fn announced() -> StreamHeader {
         let snapshot = |guid| Snapshot { point: RecoveryPointId::new(guid), guid };
-        StreamHeader { vps: VpsId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
+        StreamHeader { server: ServerId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
     }
 
     fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use engine_protocol::DamagedFile;
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use rustix::fs::{Advice, Dir, Mode, OFlags, SeekFrom};
 use rustix::io::Errno;
 
@@ -27,12 +27,12 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// It reads each server's volume, or else its newest snapshot.
 pub(super) fn find(store: &dyn VolumeStore, context: &CallContext) -> Result<Vec<DamagedFile>, Problem> {
     let mut all = Vec::new();
-    for vps in store.servers()? {
-        match of_server(store, vps, context) {
+    for server in store.servers()? {
+        match of_server(store, server, context) {
             Ok(found) => all.extend(found),
             // The server may have left meanwhile.
             Err(problem) => {
-                context.check().map(|()| tracing::warn!(%vps, "cannot search for damage: {problem}"))?
+                context.check().map(|()| tracing::warn!("vps" = %server, "cannot search for damage: {problem}"))?
             }
         }
     }
@@ -42,7 +42,7 @@ pub(super) fn find(store: &dyn VolumeStore, context: &CallContext) -> Result<Vec
 
 fn of_server(
     store: &dyn VolumeStore,
-    vps: VpsId,
+    server: ServerId,
     context: &CallContext,
 ) -> Result<Vec<DamagedFile>, Problem> {
     let paths = std::cell::RefCell::new(Vec::new());
@@ -51,22 +51,22 @@ fn of_server(
         let mut search = Search { chunk: vec![0; CHUNK_BYTES], found: Vec::new(), context };
         search.folder(&top.into(), "", 0).map(|()| *paths.borrow_mut() = search.found)
     };
-    let volume = store.volume(vps)?;
+    let volume = store.volume(server)?;
     match &volume {
         Some(folder) => search(folder)?,
         None => {
             let newest = store
-                .snapshots(vps)?
+                .snapshots(server)?
                 .into_iter()
                 .map(|own| own.point)
-                .max_by_key(|point| store.made_at(vps, *point).ok());
-            newest.map_or(Ok(()), |point| store.read_snapshot(vps, point, &search))?;
+                .max_by_key(|point| store.made_at(server, *point).ok());
+            newest.map_or(Ok(()), |point| store.read_snapshot(server, point, &search))?;
         }
     }
     let named = |path: String| {
         let path = path.strip_prefix("/rootfs").unwrap_or(&path);
         let skipped = path.chars().count().saturating_sub(MAX_PATH_CHARACTERS);
-        DamagedFile { vps, path: path.chars().skip(skipped).collect(), is_copy: volume.is_none() }
+        DamagedFile { server, path: path.chars().skip(skipped).collect(), is_copy: volume.is_none() }
     };
     Ok(paths.into_inner().into_iter().map(named).collect())
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use engine_protocol::{FailureSentence, Password, image_pool};
 use log_format::event::{CephPool, PoolSite, Problem, StoreKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::{Pools, Record};
 use crate::files;
@@ -15,8 +15,8 @@ use crate::records::held;
 use crate::stores::SharedPool;
 
 /// The shared pool and the server in the name of an image's pool.
-pub(crate) fn parts_of(name: &str) -> Option<(&str, VpsId)> {
-    name.split_once('@').and_then(|(pool, vps)| Some((pool, VpsId::parse(vps)?)))
+pub(crate) fn parts_of(name: &str) -> Option<(&str, ServerId)> {
+    name.split_once('@').and_then(|(pool, server)| Some((pool, ServerId::parse(server)?)))
 }
 
 impl Pools {
@@ -76,14 +76,14 @@ impl Pools {
     }
 
     /// The name of the pool that has a server's data, for a pool as the cluster names it.
-    pub(crate) fn name_for(&self, pool: &str, vps: VpsId) -> String {
-        if self.is_shared(pool) { image_pool(pool, vps) } else { pool.to_owned() }
+    pub(crate) fn name_for(&self, pool: &str, server: ServerId) -> String {
+        if self.is_shared(pool) { image_pool(pool, server) } else { pool.to_owned() }
     }
 
     /// The names of the images' pools that are open.
     pub(crate) fn open_images(&self) -> Vec<String> {
         let names = |(name, pool): (String, Arc<SharedPool>)| {
-            pool.open_servers().into_iter().map(move |vps| image_pool(&name, vps))
+            pool.open_servers().into_iter().map(move |server| image_pool(&name, server))
         };
         self.all_shared().into_iter().flat_map(names).collect()
     }
@@ -91,8 +91,8 @@ impl Pools {
     /// Forgets a shared pool and its key. Nothing changes in Ceph.
     pub(super) fn remove_shared(&self, name: &str) -> Result<(), Problem> {
         let _changing = held(&self.changing);
-        if let Some(vps) = self.shared(name).ok().and_then(|pool| pool.servers().pop()) {
-            return Err(invalid(format!("this host has the image of the server {vps} in the pool {name}")));
+        if let Some(server) = self.shared(name).ok().and_then(|pool| pool.servers().pop()) {
+            return Err(invalid(format!("this host has the image of the server {server} in the pool {name}")));
         }
         files::remove(&self.folder.join("pools").join(name))?;
         held(&self.shared).remove(name);

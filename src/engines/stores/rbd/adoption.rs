@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use log_format::event::Problem;
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::device::Device;
 use super::{SharedPool, disk};
@@ -17,26 +17,26 @@ const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl SharedPool {
     /// The servers whose image is in Ceph, and is not this host's.
-    pub(crate) fn foreign_servers(&self) -> Result<Vec<VpsId>, Problem> {
+    pub(crate) fn foreign_servers(&self) -> Result<Vec<ServerId>, Problem> {
         let names: Vec<String> = self.ceph.json("rbd", &["ls"])?;
-        let all = names.iter().filter_map(|name| VpsId::parse(name.strip_prefix("palisade-")?));
-        Ok(all.filter(|vps| !self.has(*vps)).collect())
+        let all = names.iter().filter_map(|name| ServerId::parse(name.strip_prefix("palisade-")?));
+        Ok(all.filter(|server| !self.has(*server)).collect())
     }
 
     /// Calls `read` with the store in an image, and the epoch of the newest claim. `None`: a host has
     /// the image open.
     pub(crate) fn read_unused<T>(
         &self,
-        vps: VpsId,
+        server: ServerId,
         read: impl FnOnce(&dyn VolumeStore, Epoch) -> Result<T, Problem>,
     ) -> Result<Option<T>, Problem> {
-        let _lock = self.lock(vps)?;
-        let device = Device { folder: self.ceph.folder.join(format!("reading-{vps}")), ..self.device(vps) };
-        if self.has(vps) || !self.ceph.watchers(&device.image)?.is_empty() {
+        let _lock = self.lock(server)?;
+        let device = Device { folder: self.ceph.folder.join(format!("reading-{server}")), ..self.device(server) };
+        if self.has(server) || !self.ceph.watchers(&device.image)?.is_empty() {
             return Ok(None);
         }
         let (epoch, is_machine) =
-            (self.claims(vps).read()?.newest(), self.ceph.size(&disk::name_of(vps))?.is_some());
+            (self.claims(server).read()?.newest(), self.ceph.size(&disk::name_of(server))?.is_some());
         let close = || device.close(UNMOUNT_TIMEOUT).and_then(|()| files::remove(&device.folder));
         // A service that was killed may have left a mount.
         let found = close().and_then(|()| device.mount_for_reading()).and_then(|()| {

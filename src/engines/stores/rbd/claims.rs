@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use super::ceph::{Ceph, FENCE_SECONDS, unless_missing};
 use crate::problem::failed;
@@ -47,12 +47,12 @@ impl Entries {
 
 pub(super) struct Claims<'a> {
     pub(super) ceph: &'a Ceph,
-    pub(super) vps: VpsId,
+    pub(super) server: ServerId,
 }
 
 impl Claims<'_> {
     fn object(&self) -> String {
-        format!("palisade-{}.claims", self.vps)
+        format!("palisade-{}.claims", self.server)
     }
 
     fn set(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
@@ -85,7 +85,7 @@ impl Claims<'_> {
 
     /// Reads the entries, and fails if the server is another host's.
     pub(super) fn check(&self, epoch: Epoch) -> Result<Entries, Problem> {
-        let detail = || format!("another host has claimed the image of {} since epoch {epoch}", self.vps);
+        let detail = || format!("another host has claimed the image of {} since epoch {epoch}", self.server);
         let entries = Some(self.read()?).filter(|entries| !self.is_taken(entries, epoch));
         entries.ok_or_else(|| Problem::new(ProblemCode::Fenced, detail()))
     }
@@ -97,7 +97,7 @@ impl Claims<'_> {
     /// The epoch of the newest claim. Fails if that is above `latest`.
     pub(super) fn newest_up_to(&self, entries: &Entries, latest: Epoch) -> Result<Epoch, Problem> {
         let in_use =
-            || Problem::new(ProblemCode::Fenced, format!("the image of {} is in use again", self.vps));
+            || Problem::new(ProblemCode::Fenced, format!("the image of {} is in use again", self.server));
         Some(entries.newest()).filter(|epoch| *epoch <= latest).ok_or_else(in_use)
     }
 

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 use serde_json::Value;
 
 use super::ceph::{Ceph, SETTINGS_FILE};
@@ -21,47 +21,47 @@ pub(super) const ARRIVED: &str = "arrived";
 
 pub(crate) struct CephDisk {
     ceph: Ceph,
-    vps: VpsId,
+    server: ServerId,
     epoch: Epoch,
 }
 
-pub(super) fn name_of(vps: VpsId) -> String {
-    format!("palisade-{vps}-disk")
+pub(super) fn name_of(server: ServerId) -> String {
+    format!("palisade-{server}-disk")
 }
 
 impl CephDisk {
     /// The disk of a volume or a draft. That follows from its path, and from no file in it.
     pub(crate) fn of(volume: &Path) -> Result<Option<Self>, Problem> {
-        let id = |folder: &Path| VpsId::parse(folder.file_name()?.to_str()?);
-        let in_pool = |folder: &Path| -> Option<(VpsId, PathBuf)> {
+        let id = |folder: &Path| ServerId::parse(folder.file_name()?.to_str()?);
+        let in_pool = |folder: &Path| -> Option<(ServerId, PathBuf)> {
             Some((id(folder)?, folder.parent().filter(|pool| pool.join(SETTINGS_FILE).exists())?.to_owned()))
         };
         let found = volume.ancestors().skip(1).find_map(in_pool);
-        let Some((vps, pool)) = found.filter(|(vps, _)| id(volume).is_none_or(|own| own == *vps)) else {
+        let Some((server, pool)) = found.filter(|(server, _)| id(volume).is_none_or(|own| own == *server)) else {
             return Ok(None);
         };
         let epoch = match volume.ends_with(ARRIVED) {
             true => records::read(&volume.with_extension("json"))?,
-            false => match records::read::<Record>(&pool.join(vps.to_string()).join(RECORD_FILE))? {
+            false => match records::read::<Record>(&pool.join(server.to_string()).join(RECORD_FILE))? {
                 Some(record) if record.is_restore_test => return Ok(None),
                 record => record.map(|own| own.epoch),
             },
         };
-        Ok(Some(Self { ceph: Ceph::open(&pool)?, vps, epoch: epoch.unwrap_or_default() }))
+        Ok(Some(Self { ceph: Ceph::open(&pool)?, server, epoch: epoch.unwrap_or_default() }))
     }
 
     const fn claims(&self) -> Claims<'_> {
-        Claims { ceph: &self.ceph, vps: self.vps }
+        Claims { ceph: &self.ceph, server: self.server }
     }
 
     pub(crate) fn block_options(&self, node: &str) -> Value {
-        self.ceph.block_options(&name_of(self.vps), node)
+        self.ceph.block_options(&name_of(self.server), node)
     }
 
     /// Makes the disk from a qcow2 file of this size, and leaves an empty file in its place.
     pub(in crate::stores) fn import(&self, file: &Path, bytes: u64) -> Result<(), Problem> {
         let context = CallContext::default();
-        self.remove().and_then(|()| self.ceph.create(&name_of(self.vps), bytes))?;
+        self.remove().and_then(|()| self.ceph.create(&name_of(self.server), bytes))?;
         let mut convert = command("qemu-img");
         convert
             .args(["convert", "-n", "-W", "--target-is-zero", "-t", "none", "-f", "qcow2", "-O", "rbd"])
@@ -77,8 +77,8 @@ impl CephDisk {
     }
 
     pub(in crate::stores) fn remove(&self) -> Result<(), Problem> {
-        self.claims().forget_own(&name_of(self.vps))?;
-        self.claims().check(self.epoch).and_then(|_| self.ceph.remove(&name_of(self.vps)))
+        self.claims().forget_own(&name_of(self.server))?;
+        self.claims().check(self.epoch).and_then(|_| self.ceph.remove(&name_of(self.server)))
     }
 
     /// Gives the disk at least this size, and calls `start` for a QEMU that is paused. The caller
@@ -88,7 +88,7 @@ impl CephDisk {
         bytes: u64,
         start: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let image = name_of(self.vps);
+        let image = name_of(self.server);
         self.claims().forget_own(&image).and_then(|()| self.ceph.grow(&image, bytes))?;
         self.claims().admit(&image, self.epoch, start).map_err(explain_missing_driver)
     }

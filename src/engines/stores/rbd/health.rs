@@ -87,8 +87,8 @@ impl SharedPool {
 
     fn has_stuck_device(&self) -> bool {
         let before = std::mem::take(&mut held(&self.health).waiting);
-        let waiting = BTreeMap::from_iter(self.open_servers().into_iter().filter_map(|vps| {
-            let name = self.device(vps).mounted()?.device.strip_prefix("/dev/")?.to_owned();
+        let waiting = BTreeMap::from_iter(self.open_servers().into_iter().filter_map(|server| {
+            let name = self.device(server).mounted()?.device.strip_prefix("/dev/")?.to_owned();
             let counts = std::fs::read_to_string(format!("/sys/block/{name}/stat")).ok()?;
             let (completed, is_busy) = requests_in(&counts)?;
             let since =

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::call::{call, call_on, zfs};
 use super::family::ROLE;
@@ -31,10 +31,10 @@ pub(in crate::stores) fn move_mount_points(root: &str, records: &Path) -> Result
     let mut moves = Vec::new();
     for line in table.lines() {
         let [name, mounted, present, role] = Vec::from_iter(line.split('\t'))[..] else { continue };
-        let owner = name.strip_prefix(root).and_then(|rest| VpsId::parse(rest.split('/').nth(1)?));
+        let owner = name.strip_prefix(root).and_then(|rest| ServerId::parse(rest.split('/').nth(1)?));
         let wanted = match (owner, role) {
             _ if name == root => records.join("mount"),
-            (Some(vps), "volume" | "draft") => records.join("volumes").join(vps.to_string()),
+            (Some(server), "volume" | "draft") => records.join("volumes").join(server.to_string()),
             _ => continue,
         };
         if Path::new(present) == wanted {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::call::{call_on, zfs};
 use super::family::{CleanupStep, ROLE, Role, ServerDatasets};
@@ -22,26 +22,26 @@ const MAX_WARNINGS: usize = 1_000;
 impl Zfs {
     /// Destroys a server's unneeded datasets and snapshots. It does nothing during a transfer,
     /// which runs the cleanup itself when it ends.
-    pub(super) fn clean_up(&self, vps: VpsId) {
-        if let Some(_guard) = self.receiving.try_acquire(vps) {
-            self.clean_up_locked(vps);
+    pub(super) fn clean_up(&self, server: ServerId) {
+        if let Some(_guard) = self.receiving.try_acquire(server) {
+            self.clean_up_locked(server);
         }
     }
 
     /// Does the cleanup while the caller holds the lock `receiving`. A step that fails is skipped
     /// until the next call.
-    pub(super) fn clean_up_locked(&self, vps: VpsId) {
+    pub(super) fn clean_up_locked(&self, server: ServerId) {
         let (mut skipped, mut former_image, mut image) = (BTreeSet::new(), None, None);
         for _ in 0..MAX_CLEANUP_STEPS {
             let step = |family: &ServerDatasets| {
-                image = self.image_of(vps, family);
+                image = self.image_of(server, family);
                 former_image = former_image.or(image);
-                Ok(self.run_cleanup_step(vps, family, &mut skipped))
+                Ok(self.run_cleanup_step(server, family, &mut skipped))
             };
-            match self.with_datasets(vps, step) {
+            match self.with_datasets(server, step) {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(problem) => return self.warn(vps, problem.detail),
+                Err(problem) => return self.warn(server, problem.detail),
             }
         }
         // A dropped image is freed with its last clone.
@@ -53,29 +53,29 @@ impl Zfs {
     /// Does one cleanup step, and returns whether there may be more.
     fn run_cleanup_step(
         &self,
-        vps: VpsId,
+        server: ServerId,
         family: &ServerDatasets,
         skipped: &mut BTreeSet<CleanupStep>,
     ) -> bool {
-        if self.is_sending(vps) {
+        if self.is_sending(server) {
             return false;
         }
         let Some(step) = family.cleanup_steps().find(|step| !skipped.contains(step)) else {
-            family.cleanup_warnings().for_each(|obstacle| self.warn(vps, obstacle));
+            family.cleanup_warnings().for_each(|obstacle| self.warn(server, obstacle));
             return false;
         };
         let done = match &step {
             CleanupStep::Destroy(name)
                 if family.dataset_named(name).is_some_and(|line| line.role == Role::Reader) =>
             {
-                self.destroy_reader(vps, name)
+                self.destroy_reader(server, name)
             }
             CleanupStep::Destroy(name) => zfs(&["destroy", name]).map(drop),
             CleanupStep::Promote(name) => zfs(&["promote", name]).map(drop),
             CleanupStep::Empty(name) => self.empty(name),
         };
         if let Err(problem) = done {
-            self.warn(vps, problem.detail);
+            self.warn(server, problem.detail);
             skipped.insert(step);
         }
         true
@@ -98,10 +98,10 @@ impl Zfs {
     }
 
     /// Logs why space cannot be freed. Each reason is logged only once between two sweeps.
-    pub(super) fn warn(&self, vps: VpsId, reason: String) {
+    pub(super) fn warn(&self, server: ServerId, reason: String) {
         let mut warned = held(&self.warned);
         if warned.len() < MAX_WARNINGS && !warned.contains(&reason) {
-            tracing::warn!(%vps, %reason, "cannot free space in a ZFS pool; the next sweep tries again");
+            tracing::warn!("vps" = %server, %reason, "cannot free space in a ZFS pool; the next sweep tries again");
             warned.insert(reason);
         }
     }

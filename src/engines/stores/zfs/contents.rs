@@ -1,7 +1,7 @@
 //! What a pool of ZFS holds, for its removal.
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::Zfs;
 use super::call::zfs;
@@ -12,17 +12,17 @@ use crate::stores::{VolumeStore, manifests};
 impl Zfs {
     pub(super) fn find_content(&self) -> Result<Option<Content>, Problem> {
         for name in names_below(&self.root)? {
-            let Some(vps) = self.owner_of(&name.replace('@', "/")) else {
+            let Some(server) = self.owner_of(&name.replace('@', "/")) else {
                 return Ok(Some(Content::Foreign(name)));
             };
-            if name != self.parent(vps) {
+            if name != self.parent(server) {
                 continue;
             }
-            let family = self.read_datasets(vps)?;
+            let family = self.read_datasets(server)?;
             let point = family.marks.iter().find_map(|mark| mark.snapshot());
             let foreign = family.marks.iter().find(|mark| mark.kind == Kind::Foreign);
-            let found = (family.dataset_with_role(Role::Volume).map(|_| Content::Volume(vps)))
-                .or(point.map(|snapshot| Content::Snapshot(vps, snapshot.point)))
+            let found = (family.dataset_with_role(Role::Volume).map(|_| Content::Volume(server)))
+                .or(point.map(|snapshot| Content::Snapshot(server, snapshot.point)))
                 .or(foreign.map(|mark| Content::Foreign(mark.name.clone())));
             if found.is_some() {
                 return Ok(found);
@@ -35,7 +35,7 @@ impl Zfs {
     pub(super) fn remove_leftovers(&self) -> Result<(), Problem> {
         let names = names_below(&self.root)?;
         let children = names.iter().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
-        children.filter_map(VpsId::parse).try_for_each(|vps| self.wipe(vps))?;
+        children.filter_map(ServerId::parse).try_for_each(|server| self.wipe(server))?;
         names_below(&self.root)?.pop().map_or(Ok(()), |name| Err(Content::Foreign(name).refusal()))
     }
 }

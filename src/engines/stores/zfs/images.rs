@@ -4,7 +4,7 @@
 //! since it would take the snapshot away from the image.
 
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::Zfs;
 use super::call::zfs;
@@ -13,38 +13,38 @@ use crate::stores::tree::no_snapshot;
 
 impl Zfs {
     /// The full name of a snapshot.
-    pub(super) fn snapshot_name(&self, (vps, point): (VpsId, RecoveryPointId)) -> Result<String, Problem> {
-        self.with_datasets(vps, |family| {
+    pub(super) fn snapshot_name(&self, (server, point): (ServerId, RecoveryPointId)) -> Result<String, Problem> {
+        self.with_datasets(server, |family| {
             family.find_point(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point))
         })
     }
 
     /// The id to which a dataset or a snapshot of this pool belongs.
-    pub(super) fn owner_of(&self, name: &str) -> Option<VpsId> {
-        VpsId::parse(name.strip_prefix(&self.root)?.strip_prefix('/')?.split('/').next()?)
+    pub(super) fn owner_of(&self, name: &str) -> Option<ServerId> {
+        ServerId::parse(name.strip_prefix(&self.root)?.strip_prefix('/')?.split('/').next()?)
     }
 
     /// The id of the image of which one of a server's datasets is a clone.
-    pub(super) fn image_of(&self, vps: VpsId, family: &ServerDatasets) -> Option<VpsId> {
+    pub(super) fn image_of(&self, server: ServerId, family: &ServerDatasets) -> Option<ServerId> {
         let origins = family.lines.iter().filter_map(|line| line.origin.as_deref());
-        origins.filter_map(|origin| self.owner_of(origin)).find(|owner| *owner != vps)
+        origins.filter_map(|origin| self.owner_of(origin)).find(|owner| *owner != server)
     }
 
     /// Whether a snapshot of `vps` is an image that has clones.
     pub(super) fn is_image_in_use(
         &self,
-        (vps, point): (VpsId, RecoveryPointId),
+        (server, point): (ServerId, RecoveryPointId),
         mark: &ZfsSnapshot,
     ) -> Result<bool, Problem> {
         // An image's snapshot has the same id for server and point. Any other needs no further
         // check.
-        if vps.get() != point.get() {
+        if server.get() != point.get() {
             return Ok(false);
         }
         let table = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name,origin", &self.root])?;
         let mut rows = table.lines().filter_map(|row| row.split_once('\t'));
         Ok(rows.any(|(name, origin)| {
-            origin == mark.name && self.owner_of(name).is_some_and(|owner| owner != vps)
+            origin == mark.name && self.owner_of(name).is_some_and(|owner| owner != server)
         }))
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use log_format::event::Problem;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use super::call::zfs;
 use super::family::{ROLE, Role};
@@ -14,10 +14,10 @@ use crate::stores::shares::Quota;
 const LEAD_BYTES: u64 = 64 << 20;
 
 impl Zfs {
-    pub(super) fn read_quotas(&self, servers: &[VpsId]) -> Result<Vec<Quota>, Problem> {
+    pub(super) fn read_quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
         // `zfs get -r` would walk all snapshots too, and the `zfs list` of zfs-fuse rounds numbers.
         let roles = zfs(&["list", "-Hr", "-t", "filesystem", "-o", &format!("name,{ROLE}"), &self.root])?;
-        let owner = |name: &str| self.owner_of(name).filter(|vps| servers.contains(vps));
+        let owner = |name: &str| self.owner_of(name).filter(|server| servers.contains(server));
         let volumes = roles.lines().filter_map(|row| row.strip_suffix("\tvolume"));
         let volumes: Vec<_> = volumes.filter(|name| owner(name).is_some()).collect();
         if volumes.is_empty() {
@@ -30,13 +30,13 @@ impl Zfs {
             let number_of = |property| values.get(format!("{name}\t{property}").as_str())?.parse::<u64>().ok();
             let (used_bytes, limit_bytes) =
                 (number_of("referenced")?, number_of("refquota").filter(|bytes| *bytes > 0));
-            Some(Quota { vps: owner(name)?, used_bytes, unwritten_bytes: 0, limit_bytes, is_uneven: false })
+            Some(Quota { server: owner(name)?, used_bytes, unwritten_bytes: 0, limit_bytes, is_uneven: false })
         };
         Ok(volumes.iter().filter_map(quota).collect())
     }
 
-    pub(super) fn set_refquota(&self, vps: VpsId, bytes: u64) -> Result<(), Problem> {
-        self.with_datasets(vps, |family| {
+    pub(super) fn set_refquota(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
+        self.with_datasets(server, |family| {
             let Some(line) = family.dataset_with_role(Role::Volume) else { return Ok(()) };
             let set = |bytes: u64| zfs(&["set", &format!("refquota={bytes}"), &line.name]).map(drop);
             match set(bytes) {

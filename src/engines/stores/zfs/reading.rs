@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::call::zfs;
 use super::family::{ROLE, Role};
@@ -15,20 +15,20 @@ impl Zfs {
     /// Calls `read` with a clone of the snapshot. After a crash, any cleanup destroys the clone.
     pub(super) fn read_through_clone(
         &self,
-        vps: VpsId,
+        server: ServerId,
         point: RecoveryPointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
-        self.with_datasets(vps, |family| {
+        self.with_datasets(server, |family| {
             let mut left_over = family.lines.iter().filter(|line| line.role == Role::Reader);
-            left_over.try_for_each(|line| self.destroy_reader(vps, &line.name))?;
+            left_over.try_for_each(|line| self.destroy_reader(server, &line.name))?;
             let origin = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let (clone, folder) = (self.new_dataset_name(vps, family)?, self.reader_folder(vps));
+            let (clone, folder) = (self.new_dataset_name(server, family)?, self.reader_folder(server));
             let (role, mountpoint) = (format!("{ROLE}=reader"), format!("mountpoint={}", folder.display()));
             zfs(&["clone", "-o", &role, "-o", "canmount=noauto", "-o", &mountpoint, &origin.name, &clone])?;
             let result = mount(&clone, &folder).and_then(|()| read(&folder));
-            if let Err(problem) = self.destroy_reader(vps, &clone) {
-                self.warn(vps, problem.detail);
+            if let Err(problem) = self.destroy_reader(server, &clone) {
+                self.warn(server, problem.detail);
             }
             result
         })
@@ -36,12 +36,12 @@ impl Zfs {
 
     /// Destroys a clone that was made for reading. `zfs destroy` alone would leave the clone
     /// mounted in other mount namespaces, and so fail.
-    pub(super) fn destroy_reader(&self, vps: VpsId, clone: &str) -> Result<(), Problem> {
-        cleanup::unmount(clone, &self.reader_folder(vps))?;
+    pub(super) fn destroy_reader(&self, server: ServerId, clone: &str) -> Result<(), Problem> {
+        cleanup::unmount(clone, &self.reader_folder(server))?;
         zfs(&["destroy", clone]).map(drop)
     }
 
-    fn reader_folder(&self, vps: VpsId) -> PathBuf {
-        self.mounts.join(format!("reader-{vps}"))
+    fn reader_folder(&self, server: ServerId) -> PathBuf {
+        self.mounts.join(format!("reader-{server}"))
     }
 }

@@ -11,7 +11,7 @@ use engine_protocol::{Contents, EngineRequest, SnapshotTrouble};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, WORKSPACE, fence, image, make, require_root, not_run, output_of, point, vps, wait_until,
+    Host, WORKSPACE, fence, image, make, require_root, not_run, output_of, point, server, wait_until,
 };
 use crate::machines::{ANSWER, PACK, empty_disk};
 use crate::ports::in_mode;
@@ -33,7 +33,7 @@ const ADD_AGENT: &str =
     r#"mkdir -p root/bin; cp "$0" root/bin; cp --parents $(ldd "$0" | grep -o '/[^ ]*') root"#;
 
 fn file(path: &str, is_archive: bool) -> GuestPath {
-    GuestPath { vps: vps(1), path: path.to_owned(), is_archive }
+    GuestPath { server: server(1), path: path.to_owned(), is_archive }
 }
 
 fn run(host: &Host, text: &str) -> String {
@@ -98,7 +98,7 @@ fn a_routed_address_is_served_too(host: &Host) {
 fn trimmed_data_leaves_the_next_snapshot(host: &Host) {
     let lines_in_a_copy = |number| {
         host.ok(EngineRequest::Snapshot(fence(1), point(number)));
-        host.ok(make(fence(number), Contents::Point { of: vps(1), point: point(number) }, None));
+        host.ok(make(fence(number), Contents::Point { of: server(1), point: point(number) }, None));
         let disk = std::fs::read(host.volume(number).join("disk.qcow2")).unwrap();
         String::from_utf8_lossy(&disk).matches("voicemail").count()
     };
@@ -129,7 +129,7 @@ fn commands_pass_through(host: &Host) {
     assert_eq!((&outcome.data[..], &outcome.errors[..], outcome.end), (&b"b\0b"[..], &b"wrong\n"[..], Ok(3)));
     let exec = |words: &[&str], more: Exec| {
         SessionRequest::Exec(
-            vps(1),
+            server(1),
             Exec { command: words.iter().map(|word| (*word).to_owned()).collect(), ..more },
         )
     };

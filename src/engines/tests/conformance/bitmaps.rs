@@ -5,12 +5,12 @@ use std::process::Command;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Contents, EngineRequest, Manifest, RunConfig, TransferRequest};
 use engines::streams;
-use log_format::event::{StoreKind, Transfer, VpsOption};
+use log_format::event::{StoreKind, Transfer, ServerOption};
 use log_format::ids::{HostId, JobId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cloud_images::shell;
-use crate::host::{Host, POOL, block_on, fence, fence_in, image, make, require_root, output_of, point, vps};
+use crate::host::{Host, POOL, block_on, fence, fence_in, image, make, require_root, output_of, point, server};
 use crate::machines::disk_of;
 use crate::small_machine::monitor;
 
@@ -80,12 +80,12 @@ impl Pair {
         let sent = self.copy(number);
         for host in [&self.source, &self.target] {
             host.ok(EngineRequest::DropSnapshot {
-                vps: vps(1),
+                server: server(1),
                 pool: POOL.to_owned(),
                 point: point(number - 1),
             });
             let clone = fence_in(2, number.into());
-            host.ok(make(clone, Contents::Point { of: vps(1), point: point(number) }, None));
+            host.ok(make(clone, Contents::Point { of: server(1), point: point(number) }, None));
             let disk = disk_of(host, 2);
             shell(
                 &self.source.scratch.0,
@@ -131,7 +131,7 @@ fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
     source.stop(1, 0);
     source.ok(EngineRequest::Start(
         fence(1),
-        RunConfig { options: vec![VpsOption::Disk(32 * MIB)], ..source.definition(1) },
+        RunConfig { options: vec![ServerOption::Disk(32 * MIB)], ..source.definition(1) },
     ));
     assert!(changes(&[], 64 << 10).unwrap().contains("QEMU was killed"));
     assert_eq!(changes(&["write -P 6 30M 64k"], 64 << 10), None);
@@ -141,8 +141,8 @@ fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
 
 fn its_export_has_one_raw_disk(host: &Host, number: u8) {
     let manifest = serde_json::json!({
-        "format": 1, "name": "pbx1", "id": vps(1).to_string(), "point": point(number).to_string(),
-        "taken_at": "2027-01-31T02:30:00Z", "cluster": vps(1).to_string(), "label": null, "answers_sip": false,
+        "format": 1, "name": "pbx1", "id": server(1).to_string(), "point": point(number).to_string(),
+        "taken_at": "2027-01-31T02:30:00Z", "cluster": server(1).to_string(), "label": null, "answers_sip": false,
         "partition": "system", "engine": "qemu", "origin": "", "memory_bytes": 0, "may_emulate": true,
         "grace_seconds": 0, "cards": [], "exclusion": "never", "options": [],
         "rules": log_format::event::OwnRules::default(),

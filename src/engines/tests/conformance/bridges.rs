@@ -6,7 +6,7 @@ use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig, Runni
 use engines::{BridgeView, Interface, Uplink};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, image, make, make_template, require_root, running, vps, wait_until};
+use crate::host::{Host, fence, image, make, make_template, require_root, running, server, wait_until};
 use crate::machines::empty_disk;
 
 /// A bridge as earlier versions made it.
@@ -188,7 +188,7 @@ fn lose_the_bridge(kind: StoreKind) {
         .for_each(mends);
     mends("link add other up type bridge; link set PORT master other");
     // As an earlier version has started it.
-    fs::remove_file(host.client.directory().join(format!("servers/{}/bridge", vps(1)))).unwrap();
+    fs::remove_file(host.client.directory().join(format!("servers/{}/bridge", server(1)))).unwrap();
     assert_eq!(host.running(), [running(1)]);
     mends("link delete br9");
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use engine_protocol::{HealthProbe, EngineRequest, NicConfig, HealthCheckResult, RunConfig};
-use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{Cpus, ProblemCode, StoreKind, ServerOption};
 
 use crate::host::{Host, fence, image, mac, make, make_template, require_root, running, wait_until};
 use crate::machines::empty_disk;
@@ -26,7 +26,7 @@ fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunCo
         }
     };
     let mut addresses = addresses.iter().map(config);
-    let options = Vec::from_iter(hundredths.map(|hundredths| VpsOption::Cpus(Cpus(hundredths))));
+    let options = Vec::from_iter(hundredths.map(|hundredths| ServerOption::Cpus(Cpus(hundredths))));
     RunConfig { card: addresses.next(), more_addresses: addresses.collect(), options, ..host.definition(1) }
 }
 

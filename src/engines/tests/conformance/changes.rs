@@ -3,10 +3,10 @@
 use engine_protocol::session::{Frame, SessionRequest};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, require_root, vps, wait_until};
+use crate::host::{Host, require_root, server, wait_until};
 
 fn is_changed_by(host: &Host, script: &str) -> bool {
-    let watch = host.open(SessionRequest::Changes(vps(1))).unwrap();
+    let watch = host.open(SessionRequest::Changes(server(1))).unwrap();
     host.shell(1, script);
     watch.send(Frame::End);
     watch.finish().end.unwrap() != 0
@@ -18,7 +18,7 @@ fn files_and_services_count_as_changes_and_logs_do_not() {
     let host = Host::new(StoreKind::Btrfs);
     let boot = "mkdir -p /var/log /srv/a; : >/srv/a/one; : >/srv/a/two; sleep 999 & echo $! >/srv/pid; exec sleep 999";
     host.make_script(1, boot, "SIGKILL");
-    host.refuses_session(SessionRequest::Changes(vps(1)), ProblemCode::EngineFailed, "does not run");
+    host.refuses_session(SessionRequest::Changes(server(1)), ProblemCode::EngineFailed, "does not run");
     host.start(1);
     host.read(1, "srv/pid");
     for script in [

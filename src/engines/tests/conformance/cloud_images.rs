@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::session::{Exec, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
-use log_format::event::{CpuModel, Cpus, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{CpuModel, Cpus, ProblemCode, StoreKind, ServerOption};
 
-use crate::host::{Host, WORKSPACE, fence, image, make, require_root, output_of, point, vps};
+use crate::host::{Host, WORKSPACE, fence, image, make, require_root, output_of, point, server};
 use crate::machines::disk_of;
 
 /// How long an emulated Debian may take to boot on a busy machine.
@@ -183,25 +183,25 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
         (id, value("-machine"), value("-cpu"))
     };
     let copy = |number, setup| {
-        host.ok(make_with(number, Contents::Point { of: vps(1), point: point(1) }, None, setup));
+        host.ok(make_with(number, Contents::Point { of: server(1), point: point(1) }, None, setup));
         started(number)
     };
     host.ok(make(fence(1), image(&host.scratch.0.join("raw")), None));
     shell(&host.volume(1), "sed -i s/7.2/7.1/ identity.json");
     host.ok(EngineRequest::Start(
         fence(1),
-        RunConfig { options: vec![VpsOption::CpuModel(CpuModel::V3)], ..host.definition(1) },
+        RunConfig { options: vec![ServerOption::CpuModel(CpuModel::V3)], ..host.definition(1) },
     ));
     let first = started(1);
     assert!(
-        first.0 == vps(1).to_string() && first.1 == "pc-q35-7.1" && first.2.contains("avx2=on"),
+        first.0 == server(1).to_string() && first.1 == "pc-q35-7.1" && first.2.contains("avx2=on"),
         "{first:?}"
     );
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     assert_eq!(copy(2, GuestSetup::default()), first);
     assert_eq!(
         copy(3, GuestSetup { is_clone: true, ..GuestSetup::default() }),
-        (vps(3).to_string(), first.1, first.2)
+        (server(3).to_string(), first.1, first.2)
     );
 
     host.beside_service(r#"for file in pools/*/*/points/*/files/identity.json; do echo '{"machine_type": "pc-q35-99,a=b"}' >$file; done"#);
@@ -209,8 +209,8 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
     host.beside_service("rm pools/*/*/points/*/files/identity.json");
     assert_eq!(copy(5, GuestSetup::default()).0, first.0);
     assert_eq!(
-        copy(6, GuestSetup { id_at_source: Some(vps(9)), ..GuestSetup::default() }).0,
-        vps(9).to_string()
+        copy(6, GuestSetup { id_at_source: Some(server(9)), ..GuestSetup::default() }).0,
+        server(9).to_string()
     );
 }
 
@@ -219,7 +219,7 @@ fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
     require_root!();
     let host = host_with_disks();
     let (raw, sized) =
-        (image(&host.scratch.0.join("raw")), |bytes| vec![VpsOption::Disk(bytes), VpsOption::Uefi(true)]);
+        (image(&host.scratch.0.join("raw")), |bytes| vec![ServerOption::Disk(bytes), ServerOption::Uefi(true)]);
     let setup = |bytes| GuestSetup { options: sized(bytes), ..GuestSetup::default() };
     host.refuses(make_with(1, raw.clone(), None, setup(16 << 20)), ProblemCode::Invalid, "cannot shrink");
     host.ok(make_with(1, raw, Some("a word for root"), setup(64 << 20)));
@@ -231,7 +231,7 @@ fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
         "printf mark >>uefi-variables; grep -qF '$6$' cloud-init.json; ! grep 'a word' cloud-init.json",
     );
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
     for name in ["uefi-variables", "cloud-init.json"] {
         assert!(fs::read(host.volume(1).join(name)).unwrap() == fs::read(host.volume(2).join(name)).unwrap());
     }
@@ -257,7 +257,7 @@ fn over_ssh(host: &Host, address: &str, script: &str) -> String {
 }
 
 /// A host on which the server 1 is a Debian with these options.
-fn start_debian(options: Vec<VpsOption>) -> (Host, RunConfig) {
+fn start_debian(options: Vec<ServerOption>) -> (Host, RunConfig) {
     let host = Host::new(StoreKind::Qcow2);
     let disk = Path::new(WORKSPACE).join("target/tools/cloud-disk/disk.qcow2");
     let key = shell(
@@ -282,7 +282,7 @@ fn start_debian(options: Vec<VpsOption>) -> (Host, RunConfig) {
 #[ignore = "boots Debian twice under emulation: make test-hosting"]
 fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     require_root!();
-    let (host, mut definition) = start_debian(vec![VpsOption::Disk(2 << 30)]);
+    let (host, mut definition) = start_debian(vec![ServerOption::Disk(2 << 30)]);
     let is_password =
         r#"perl -e '$hash = (getpwnam "root")[1]; print crypt("a word for root", $hash) eq $hash'"#;
     let script =
@@ -293,11 +293,11 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     }
     crate::host::wait_until("the agent answers", || host.open(crate::session::script(1, "true")).is_ok());
     let word = Password("another word".to_owned());
-    host.session(SessionRequest::SetPassword(vps(1), word), b"").bytes();
+    host.session(SessionRequest::SetPassword(server(1), word), b"").bytes();
     assert_eq!(over_ssh(&host, "10.9.0.1", &is_password.replace("a word for root", "another word")), "1");
     let as_user =
         Exec { command: vec!["whoami".to_owned()], user: Some("daemon".to_owned()), ..Exec::default() };
-    assert_eq!(host.session(SessionRequest::Exec(vps(1), as_user), b"").text(), "daemon\n");
+    assert_eq!(host.session(SessionRequest::Exec(server(1), as_user), b"").text(), "daemon\n");
     let unchanging = "cat ran /etc/ssh/ssh_host_ed25519_key.pub";
     let before = over_ssh(&host, "10.9.0.1", unchanging);
     assert!(host.stop(1, 300).unwrap().is_graceful);
@@ -314,7 +314,7 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
 #[ignore = "boots Debian under emulation: make test-hosting"]
 fn cloud_init_sets_up_a_debian_by_uefi_with_two_processors() {
     require_root!();
-    let (host, _) = start_debian(vec![VpsOption::Cpus(Cpus(200)), VpsOption::Uefi(true)]);
+    let (host, _) = start_debian(vec![ServerOption::Cpus(Cpus(200)), ServerOption::Uefi(true)]);
     assert_eq!(
         over_ssh(&host, "10.9.0.1", "hostname; nproc; ls -d /sys/firmware/efi"),
         "pbx1\n2\n/sys/firmware/efi\n"

@@ -9,7 +9,7 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing};
 use log_format::event::{Problem, StoreKind};
 
-use crate::host::{Host, POOL, fence, make_template, require_root, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, make_template, require_root, point, server, wait_until};
 use crate::session::{Session, script};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
@@ -176,7 +176,7 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     let host = Host::new(StoreKind::Btrfs);
     let text = "if [ -e /ran ]; then echo again; else : >/ran; echo out; echo err >&2; fi; exec sleep 999";
     host.make_script(1, text, "KILL");
-    let output = |follows| SessionRequest::Output { vps: vps(1), follows };
+    let output = |follows| SessionRequest::Output { server: server(1), follows };
     assert_eq!(host.session(output(false), b"").text(), "");
     let follower = host.open(output(true)).unwrap();
     host.start(1);
@@ -238,11 +238,11 @@ fn a_snapshot_hook_runs_after_every_before() {
         EngineFailed,
         "snapshot-hook before` ended with code 3; `palisade server logs` shows",
     );
-    let output = fs::read_to_string(host.client.directory().join(format!("servers/{}/console.log", vps(1))));
+    let output = fs::read_to_string(host.client.directory().join(format!("servers/{}/console.log", server(1))));
     assert!(output.unwrap().contains("the database is busy"));
     assert!(has_run_twice(&host));
     let EngineResponse::Points(points) =
-        host.ok(EngineRequest::Points { vps: vps(1), pool: POOL.to_owned() })
+        host.ok(EngineRequest::Points { server: server(1), pool: POOL.to_owned() })
     else {
         panic!("another answer")
     };
@@ -272,7 +272,7 @@ fn a_snapshot_hook_runs_after_every_before() {
 }
 
 fn exec(exec: Exec) -> SessionRequest {
-    SessionRequest::Exec(vps(1), exec)
+    SessionRequest::Exec(server(1), exec)
 }
 
 /// Whether a process with this command line runs in container 1.

@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, mac, make, make_template, require_root, point, running, vps, wait_until};
+use crate::host::{Host, fence, mac, make, make_template, require_root, point, running, server, wait_until};
 
 const IDLE: &str = "while :; do sleep 1000 & wait $!; done";
 
@@ -89,7 +89,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         // Nothing is sent to it from here on, so only an announcement changes the entry.
         let is_known_as =
             |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
-        let changed = Running { vps: vps(number), mac: Some(mac(77)), is_impaired: false };
+        let changed = Running { server: server(number), mac: Some(mac(77)), is_impaired: false };
         assert_eq!(host.ok(EngineRequest::SetMac(fence(number), mac(77))), EngineResponse::Started(changed));
         wait_until("a live change is announced", || is_known_as(77));
         host.stop(number, 0);
@@ -102,7 +102,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         wait_until("a start is announced", || is_known_as(number));
     }
     host.shell(1, &format!("ip link set eth0 address {}", mac(88)));
-    assert_eq!(host.running(), [Running { vps: vps(1), mac: Some(mac(88)), is_impaired: false }, running(2)]);
+    assert_eq!(host.running(), [Running { server: server(1), mac: Some(mac(88)), is_impaired: false }, running(2)]);
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn a_clone_finishes_while_the_disk_is_saturated() {
     host.start(1);
     host.read(1, "busy");
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
     host.start(2);
     assert_eq!(host.running(), [running(1), running(2)]);
 }

@@ -11,7 +11,7 @@ use log_format::event::StoreKind;
 use log_format::ids::RecoveryPointId;
 use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
 
-use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, output_of, point, server, wait_until};
 use crate::layout::Layer;
 use crate::session::script;
 
@@ -81,12 +81,12 @@ fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
     assert!(origins.contains(&format!("@{}", point(1))), "{origins}");
     // zfs-fuse refuses this while the clone is in use, and a host then asks again.
     let drop_snapshot =
-        || EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) };
+        || EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(1) };
     let _maybe_busy = host.execute(drop_snapshot());
     assert!(session.finish().bytes().len() > 1 << 20);
     host.ok(drop_snapshot());
     let datasets = host.run("zfs list -H -o name");
-    assert!(!datasets.contains(&vps(1).to_string()) && temporary_drafts(host) == 0, "{datasets}");
+    assert!(!datasets.contains(&server(1).to_string()) && temporary_drafts(host) == 0, "{datasets}");
 }
 
 fn downloads_show_the_guests_own_files(host: &Host) {
@@ -240,13 +240,13 @@ impl Host {
     /// The contents of a file in a snapshot.
     #[track_caller]
     pub(crate) fn download_from(&self, number: u8, path: &str, point: RecoveryPointId) -> Vec<u8> {
-        let file = GuestPath { vps: vps(number), path: path.to_owned(), is_archive: false };
+        let file = GuestPath { server: server(number), path: path.to_owned(), is_archive: false };
         self.session(SessionRequest::Download(file, Some((POOL.to_owned(), point))), b"").bytes()
     }
 }
 
 fn path(path: &str, is_archive: bool) -> GuestPath {
-    GuestPath { vps: vps(1), path: path.to_owned(), is_archive }
+    GuestPath { server: server(1), path: path.to_owned(), is_archive }
 }
 
 fn download(text: &str, is_archive: bool) -> SessionRequest {

@@ -10,7 +10,7 @@ use engine_protocol::{ExitCause, EngineRequest, EngineResponse, GuestSetup, Paus
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::preflight::check;
-use crate::host::{Host, fence, image, make, require_root, output_of, point, running, vps, wait_until};
+use crate::host::{Host, fence, image, make, require_root, output_of, point, running, server, wait_until};
 use crate::machines::disk_of;
 use crate::session::script;
 use crate::liveness::{causes, liveness_once};
@@ -92,7 +92,7 @@ fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
     let before = free_bytes(&host);
     for number in 1..=7 {
         host.ok(EngineRequest::Snapshot(fence(1), point(number)));
-        host.ok(EngineRequest::DropSnapshot { vps: vps(1), pool: SMALL.to_owned(), point: point(number) });
+        host.ok(EngineRequest::DropSnapshot { server: server(1), pool: SMALL.to_owned(), point: point(number) });
         let lost = before.saturating_sub(free_bytes(&host));
         assert!(lost < DATA_BYTES / 2, "{lost} bytes are lost after {number} backups");
     }
@@ -162,11 +162,11 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
     require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&disk(&host, &[(0, ECHO)])), None));
-    let console = || SessionRequest::Exec(vps(1), Exec::default());
+    let console = || SessionRequest::Exec(server(1), Exec::default());
     host.refuses_session(console(), ProblemCode::Invalid, "start it first");
     host.start(1);
     let output =
-        |host: &Host| host.session(SessionRequest::Output { vps: vps(1), follows: false }, b"").text();
+        |host: &Host| host.session(SessionRequest::Output { server: server(1), follows: false }, b"").text();
     for (typed, answer) in [("a", "bbb"), ("x", "yyy"), ("m", "nnn")] {
         let session = host.open(console()).unwrap();
         assert!(matches!(session.receive(), Frame::Errors(greeting) if greeting.ends_with(b"to leave.\r\n")));
@@ -188,7 +188,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
 
     host.ok(make(fence(2), image(&disk(&host, &[(0, REBOOTER)])), None));
     host.start(2);
-    host.open(SessionRequest::Output { vps: vps(2), follows: true }).unwrap().read_until("!\n");
+    host.open(SessionRequest::Output { server: server(2), follows: true }).unwrap().read_until("!\n");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::process::Command;
 use data_encoding::HEXLOWER;
 use engine_protocol::{EngineRequest, FORGED_MARK, RunConfig};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Filtered, Mac, StoreKind, VpsOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, Filtered, Mac, StoreKind, ServerOption,
 };
 
 use crate::host::{Host, fence, mac, make_template, require_root, output_of, wait_until};
@@ -225,7 +225,7 @@ fn allowed_addresses_pass_and_leave_the_report(host: &Host, bad: &[(&'static str
     let range = |text: &str| AllowedAddress::Range(text.parse().unwrap());
     let allowed = vec![range("203.0.113.0/24"), range("fd09::2/127"), AllowedAddress::Mac(mac(4))];
     let mut definition: RunConfig = in_mode(host, 1, AddressFilter::On);
-    definition.options.push(VpsOption::AllowedAddresses(AllowedAddresses(allowed)));
+    definition.options.push(ServerOption::AllowedAddresses(AllowedAddresses(allowed)));
     reconfigure(host, 1, definition);
     let passed = [
         "a foreign address",

@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, OutsideAddress};
 use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, StoreKind};
 
-use crate::host::{Host, PROGRAM, fence, mac, make_template, require_root, output_of, vps, wait_until};
+use crate::host::{Host, PROGRAM, fence, mac, make_template, require_root, output_of, server, wait_until};
 use crate::ports::{in_guest, in_mode};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -108,7 +108,7 @@ fn opening(reaches: &[&str]) -> Guard {
         sip_ports: vec![PortRange::single(5_060)],
         name_servers: vec![address("192.168.7.3")],
         networks: ["10.9.0.0/24", "fd09::/64"].map(network).into(),
-        servers: ["10.9.0.1", "fd09::1"].map(|text| (address(text), vps(1))).into(),
+        servers: ["10.9.0.1", "fd09::1"].map(|text| (address(text), server(1))).into(),
         macs: vec![mac(1)],
         forwards: Vec::new(),
     }

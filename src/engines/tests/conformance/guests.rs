@@ -8,13 +8,13 @@ use engine_protocol::session::SessionRequest;
 use engine_protocol::{
     ArchiveSession, Contents, EngineRequest, GuestSetup, Password, RunConfig, ServerSource, SipAccount,
 };
-use log_format::event::{EngineKind, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{EngineKind, ProblemCode, StoreKind, ServerOption};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tar::EntryType;
 
 use crate::cloud_images::shell;
-use crate::host::{Host, POOL, fence, image, make_template, require_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, image, make_template, require_root, output_of, point, server, wait_until};
 use crate::image_files::{add_image, image_id};
 use crate::layout::{Layer, Layout};
 
@@ -30,7 +30,7 @@ fn make_with(number: u8, contents: Contents, setup: GuestSetup) -> EngineRequest
 
 fn configured(host: &Host, number: u8, name_server: &str, zone: &str) -> RunConfig {
     let (name_servers, options) =
-        (vec![name_server.parse().unwrap()], vec![VpsOption::TimeZone(zone.into())]);
+        (vec![name_server.parse().unwrap()], vec![ServerOption::TimeZone(zone.into())]);
     RunConfig { name_servers, options, ..host.definition(number) }
 }
 
@@ -177,7 +177,7 @@ fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
 fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
     host.shell(1, "echo '127.0.1.1 mine' >>/etc/hosts");
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    let snapshot = Contents::Point { of: vps(1), point: point(1) };
+    let snapshot = Contents::Point { of: server(1), point: point(1) };
     host.ok(make_with(2, snapshot.clone(), GuestSetup { is_clone: true, ..GuestSetup::default() }));
     host.ok(make_with(3, snapshot, GuestSetup::default()));
     host.start(2);
@@ -214,18 +214,18 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
     let given = ["etc/palisade/tls/key.pem", "etc/asterisk/tls/key.pem.before", IDENTITY[1]];
     let before = given.map(|path| file(host, 1, path));
     host.ok(EngineRequest::Snapshot(fence(1), point(2)));
-    let snapshot = || Contents::Point { of: vps(1), point: point(2) };
+    let snapshot = || Contents::Point { of: server(1), point: point(2) };
     host.ok(make_with(11, snapshot(), GuestSetup { is_clone: true, ..GuestSetup::default() }));
     host.ok(make_with(12, snapshot(), GuestSetup { has_new_owner: true, ..GuestSetup::default() }));
     host.ok(make_with(13, snapshot(), GuestSetup::default()));
 
-    host.ok(add_image(14, ServerSource(vps(1)).named("pbx1")));
+    host.ok(add_image(14, ServerSource(server(1)).named("pbx1")));
     let image = host.session(SessionRequest::ExportImage(image_id(14), POOL.to_owned()), b"").bytes();
     fs::write(host.scratch.0.join("image.bin"), image).unwrap();
     shell(&host.scratch.0, "mkdir -p imaged/rootfs; tail -n +3 image.bin | tar -C imaged/rootfs --zstd -x");
     let manifest = json!({
-        "format": 1, "name": "pbx1", "id": vps(1).to_string(), "point": point(2).to_string(),
-        "taken_at": "2027-01-31T02:30:00Z", "cluster": vps(1).to_string(), "label": null, "answers_sip": false,
+        "format": 1, "name": "pbx1", "id": server(1).to_string(), "point": point(2).to_string(),
+        "taken_at": "2027-01-31T02:30:00Z", "cluster": server(1).to_string(), "label": null, "answers_sip": false,
         "partition": "system", "engine": "lxc", "origin": "", "memory_bytes": 0, "may_emulate": false,
         "grace_seconds": 0, "cards": [], "exclusion": "never", "options": [],
         "rules": log_format::event::OwnRules::default(),

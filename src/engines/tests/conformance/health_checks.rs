@@ -7,20 +7,20 @@ use std::thread;
 
 use engine_protocol::HealthCheckResult::{Answered, Nearby, Silent, Unknown, WithoutGateway};
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, NicConfig, HealthCheck, HealthCheckResult};
-use log_format::event::{AddressFilter, InboundPorts, StoreKind, VpsOption};
+use log_format::event::{AddressFilter, InboundPorts, StoreKind, ServerOption};
 
-use crate::host::{Host, fence, mac, make_template, require_root, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, server, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 use crate::liveness::{set_frozen, liveness_once};
 
 pub(crate) fn check_health(host: &Host, health_checks: &[(u8, HealthProbe)]) -> Vec<HealthCheckResult> {
-    let question = |(number, probe): &(u8, HealthProbe)| HealthCheck { vps: vps(*number), probe: probe.clone() };
+    let question = |(number, probe): &(u8, HealthProbe)| HealthCheck { server: server(*number), probe: probe.clone() };
     let EngineResponse::HealthCheckResults(replies) =
         host.ok(EngineRequest::CheckHealth(health_checks.iter().map(question).collect()))
     else {
         panic!("another answer")
     };
-    assert!(replies.iter().map(|(id, _)| *id).eq(health_checks.iter().map(|(number, _)| vps(*number))));
+    assert!(replies.iter().map(|(id, _)| *id).eq(health_checks.iter().map(|(number, _)| server(*number))));
     replies.into_iter().map(|(_, reply)| reply).collect()
 }
 
@@ -73,7 +73,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "registrar"));
     let mut definition = in_mode(&host, 1, AddressFilter::On);
-    definition.options.push(VpsOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
+    definition.options.push(ServerOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
     let (v4, v6) = (definition.card.clone().unwrap(), definition.more_addresses[0].clone());
     assert_eq!(check_health(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
     host.ok(EngineRequest::Start(fence(1), definition));
@@ -121,7 +121,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
 
 fn no_customer_pays_for_health_checks(host: &Host, card: &NicConfig) {
     let billed = || {
-        let EngineResponse::Counters(all) = host.ok(EngineRequest::Counters(vec![vps(1)])) else {
+        let EngineResponse::Counters(all) = host.ok(EngineRequest::Counters(vec![server(1)])) else {
             panic!("another answer")
         };
         all[0].1.received_bytes.unwrap() + all[0].1.sent_bytes.unwrap()

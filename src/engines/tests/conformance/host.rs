@@ -14,7 +14,7 @@ use engine_protocol::{
 };
 use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
-use log_format::ids::{Epoch, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use rustix::fs::Uid;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -226,7 +226,7 @@ impl Host {
     }
 
     pub(crate) fn usage(&self, number: u8) -> Usage {
-        let EngineResponse::Usage(usage) = self.ok(EngineRequest::Inspect(vps(number))) else {
+        let EngineResponse::Usage(usage) = self.ok(EngineRequest::Inspect(server(number))) else {
             panic!("another answer")
         };
         usage
@@ -278,7 +278,7 @@ impl Host {
 
     /// The folder in which a server is defined.
     pub(crate) fn folder(&self, number: u8) -> PathBuf {
-        self.client.directory().join("servers").join(vps(number).to_string())
+        self.client.directory().join("servers").join(server(number).to_string())
     }
 
     pub(crate) fn service_id(&self) -> String {
@@ -306,7 +306,7 @@ impl Host {
             "d",
             "-path",
         ]);
-        output_of(find.arg(format!("*/volumes/{}", vps(number)))).trim().into()
+        output_of(find.arg(format!("*/volumes/{}", server(number)))).trim().into()
     }
 
     /// A file of a running container.
@@ -338,8 +338,8 @@ impl Drop for Host {
         }
         self.signal_service(Signal::CONT);
         for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
-            let vps = VpsId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
-            let _ = self.execute(EngineRequest::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
+            let server = ServerId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
+            let _ = self.execute(EngineRequest::Wipe(Fence { server, epoch: Epoch::new(u64::MAX) }));
         }
         self.kill_service();
         let _ = self.namespace_holder.kill();
@@ -347,8 +347,8 @@ impl Drop for Host {
     }
 }
 
-pub(crate) fn vps(number: u8) -> VpsId {
-    VpsId::new([number; 16])
+pub(crate) fn server(number: u8) -> ServerId {
+    ServerId::new([number; 16])
 }
 
 pub(crate) fn point(number: u8) -> RecoveryPointId {
@@ -364,11 +364,11 @@ pub(crate) fn fence(number: u8) -> Fence {
 }
 
 pub(crate) fn fence_in(number: u8, epoch: u64) -> Fence {
-    Fence { vps: vps(number), epoch: Epoch::new(epoch) }
+    Fence { server: server(number), epoch: Epoch::new(epoch) }
 }
 
 pub(crate) fn running(number: u8) -> Running {
-    Running { vps: vps(number), mac: Some(mac(number)), is_impaired: false }
+    Running { server: server(number), mac: Some(mac(number)), is_impaired: false }
 }
 
 pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> EngineRequest {

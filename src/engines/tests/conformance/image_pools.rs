@@ -4,7 +4,7 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, make, require_root, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, make, require_root, point, server, wait_until};
 use crate::image_files::{SMALL_ROOT, add_image, image_id, make_with_key};
 
 const IMAGE: u8 = 200;
@@ -32,8 +32,8 @@ fn make_added(number: u8) -> EngineRequest {
 }
 
 fn drop_image() -> EngineRequest {
-    let (vps, point) = image_id(IMAGE).snapshot();
-    EngineRequest::DropSnapshot { vps, pool: POOL.to_owned(), point }
+    let (server, point) = image_id(IMAGE).snapshot();
+    EngineRequest::DropSnapshot { server, pool: POOL.to_owned(), point }
 }
 
 #[test]
@@ -78,9 +78,9 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     }
     zfs.ok(EngineRequest::Snapshot(fence(1), point(9)));
     zfs.ok(EngineRequest::Wipe(fence(1)));
-    zfs.ok(make(fence(2), Contents::Point { of: vps(1), point: point(9) }, None));
+    zfs.ok(make(fence(2), Contents::Point { of: server(1), point: point(9) }, None));
     assert_eq!(zfs.in_volume(2, FACTS), facts);
-    zfs.ok(EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(9) });
+    zfs.ok(EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(9) });
     let datasets = zfs.run("zfs list -H -o name");
     assert!(!datasets.contains(&image_id(IMAGE).to_string()), "{datasets}");
 }

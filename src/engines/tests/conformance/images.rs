@@ -10,7 +10,7 @@ use serde_json::json;
 use tar::EntryType;
 
 use crate::host::{
-    Host, block_on, fence, image, make, make_image, make_template, require_root, output_of, point, vps,
+    Host, block_on, fence, image, make, make_image, make_template, require_root, output_of, point, server,
 };
 use crate::layout::{Layer, Layout, blob_path};
 
@@ -73,7 +73,7 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
         .unwrap();
     assert_eq!(reports.last().map(|last| Some(last.done_bytes) == last.total_bytes), Some(true));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
     host.start(2);
     assert_eq!(host.read(2, "srv/seen"), "a \"b\" # c 70:71 /srv\n");
     assert_eq!(
@@ -152,7 +152,7 @@ fn a_bad_image_is_refused_with_the_reason() {
     host.refuses(make_image(1, &host.scratch.0), ProblemCode::Invalid, "index.json");
     host.refuses(make_image(1, "images/pbx".as_ref()), ProblemCode::Invalid, "needs a full path");
     host.refuses(make_template(fence(1), "../x"), ProblemCode::Invalid, "busybox, registrar, debian");
-    host.refuses(EngineRequest::Inspect(vps(1)), ProblemCode::Missing, "has no volume");
+    host.refuses(EngineRequest::Inspect(server(1)), ProblemCode::Missing, "has no volume");
 
     host.ok(make_image(1, &with("Cmd", json!(["/absent"])).write(&host.scratch.0)));
     host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::EngineFailed, "/absent");

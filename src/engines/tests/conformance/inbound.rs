@@ -5,9 +5,9 @@ use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
 use engine_protocol::{Admitted, EngineRequest, EngineResponse, Inbound, Isolation, PortVisits, RunConfig};
-use log_format::event::{AddressFilter, InboundPorts, PortRange, PortRule, Protocol, StoreKind, VpsOption};
+use log_format::event::{AddressFilter, InboundPorts, PortRange, PortRule, Protocol, StoreKind, ServerOption};
 
-use crate::host::{Host, fence, require_root, output_of, vps, wait_until};
+use crate::host::{Host, fence, require_root, output_of, server, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
 use crate::liveness::liveness;
 
@@ -121,7 +121,7 @@ fn exchange(asker: &UdpSocket, answerer: &UdpSocket, at: SocketAddr, question: &
 }
 
 fn visits(host: &Host) -> Option<PortVisits> {
-    let EngineResponse::Visits(visits) = host.ok(EngineRequest::Visits(vps(SERVER))) else {
+    let EngineResponse::Visits(visits) = host.ok(EngineRequest::Visits(server(SERVER))) else {
         panic!("another answer")
     };
     visits
@@ -143,12 +143,12 @@ fn with_rules(host: &Host, closes_others: bool) -> RunConfig {
         rule(Protocol::Tcp, 8_089, &["phones"]),
     ];
     let mut definition = in_mode(host, SERVER, AddressFilter::On);
-    definition.options.push(VpsOption::Ports(InboundPorts { rules, closes_others }));
+    definition.options.push(ServerOption::Ports(InboundPorts { rules, closes_others }));
     definition
 }
 
 fn admit_phones(host: &Host, phones: Vec<IpAddr>) {
-    let server = Admitted { vps: vps(SERVER), sip_ports: vec![PortRange::single(OWN_SIP)], phones };
+    let server = Admitted { server: server(SERVER), sip_ports: vec![PortRange::single(OWN_SIP)], phones };
     let inbound = Inbound { sip_ports: Vec::new(), servers: vec![server] };
     filtered_under(host, &Isolation { inbound, ..Isolation::default() }, SERVER);
 }

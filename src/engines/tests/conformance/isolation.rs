@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, Isolation, Reach, RunConfig};
 use log_format::event::{AddressFilter, Filtered, StoreKind};
 
-use crate::host::{Host, fence, make_template, require_root, vps, wait_until};
+use crate::host::{Host, fence, make_template, require_root, server, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -84,7 +84,7 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     host.run("busybox sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
     host.run("ip link set lo up");
     host.run("ip address add 192.0.2.7/32 dev lo");
-    let isolation = two_customers(Some(Reach { vps: vps(2), networks: None, console: true }));
+    let isolation = two_customers(Some(Reach { server: server(2), networks: None, console: true }));
     host.ok(EngineRequest::Isolate(isolation.clone()));
     // The next service knows the isolation without being told.
     host.start_engine_service(&[]);
@@ -110,7 +110,7 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::On));
     let networks = Some(vec!["10.8.0.0/24".parse().unwrap()]);
-    let mut opened = two_customers(Some(Reach { vps: vps(1), networks, console: true }));
+    let mut opened = two_customers(Some(Reach { server: server(1), networks, console: true }));
     // So many networks and ports that they are looked up, not compared.
     opened
         .private_networks

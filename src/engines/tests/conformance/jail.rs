@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use engine_protocol::{EngineRequest, RunConfig};
-use log_format::event::{CpuModel, StoreKind, VpsOption};
+use log_format::event::{CpuModel, StoreKind, ServerOption};
 
 use crate::host::{Host, fence, image, make, require_root, output_of, point, running};
 use crate::machines::{disk_of, empty_disk};
@@ -89,7 +89,7 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
 fn a_new_machine_gets_no_nested_virtualization() {
     require_root!();
     let host = with_machines([1]);
-    let options = vec![VpsOption::CpuModel(CpuModel::Host)];
+    let options = vec![ServerOption::CpuModel(CpuModel::Host)];
     host.ok(EngineRequest::Start(fence(1), RunConfig { options, ..host.definition(1) }));
     assert!(hides_nesting(&host, 1));
 }

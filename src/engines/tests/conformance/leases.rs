@@ -11,12 +11,12 @@ use engine_protocol::fencing::{
 use engine_protocol::{
     AloneRequest, EngineRequest, EngineResponse, LeaseGrant, NicConfig, Startable, Exclusivity,
 };
-use log_format::event::{AddressFilter, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{AddressFilter, ProblemCode, StoreKind, ServerOption};
 use log_format::ids::{Epoch, HostId};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::host::{Host, fence, mac, require_root, output_of, running, vps, wait_until};
+use crate::host::{Host, fence, mac, require_root, output_of, running, server, wait_until};
 use crate::ports::{in_guest, in_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
@@ -40,7 +40,7 @@ fn grant(length: Duration, renewed: &[u8]) -> LeaseGrant {
     LeaseGrant {
         sequence: now.as_nanos().try_into().unwrap(),
         until_millis: (now + length).as_millis().try_into().unwrap(),
-        renewed: renewed.iter().map(|number| (vps(*number), 60)).collect(),
+        renewed: renewed.iter().map(|number| (server(*number), 60)).collect(),
         ..LeaseGrant::default()
     }
 }
@@ -59,23 +59,23 @@ pub(crate) fn renew(host: &Host, length: Duration, servers: &[u8]) -> Duration {
 }
 
 fn revoke(host: &Host, number: u8) {
-    send(host, LeaseGrant { revoked: vec![vps(number)], ..grant(HOUR, &[]) });
+    send(host, LeaseGrant { revoked: vec![server(number)], ..grant(HOUR, &[]) });
 }
 
 pub(crate) fn release(host: &Host, number: u8) {
-    host.ok(EngineRequest::LeaseFrom(LeaseGrant { released: vec![vps(number)], ..grant(HOUR, &[]) }));
+    host.ok(EngineRequest::LeaseFrom(LeaseGrant { released: vec![server(number)], ..grant(HOUR, &[]) }));
 }
 
 /// A lease for one server, whether the kernel or the watchdog will end it.
 pub(crate) fn lease(length: Duration, number: u8, grace_seconds: u32) -> EngineRequest {
-    EngineRequest::LeaseFrom(LeaseGrant { renewed: vec![(vps(number), grace_seconds)], ..grant(length, &[]) })
+    EngineRequest::LeaseFrom(LeaseGrant { renewed: vec![(server(number), grace_seconds)], ..grant(length, &[]) })
 }
 
 /// Takes the script for its ports from a running container. For as long as that runs, the service
 /// cannot promise to unplug servers, and stops them as on a kernel without the classifier.
 pub(crate) fn leave_leases_to_the_watchdog(host: &mut Host, number: u8) {
     host.kill_service();
-    let path = host.client.directory().join(format!("servers/{}/config", vps(number)));
+    let path = host.client.directory().join(format!("servers/{}/config", server(number)));
     let config = fs::read_to_string(&path).unwrap();
     fs::write(path, config.replace("lxc.net.0.script.up", "# none")).unwrap();
     host.start_engine_service(&[]);
@@ -128,7 +128,7 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     require_root!();
     let mut host = host_with(&[1, 2]);
     let mut definition = in_mode(&host, 1, AddressFilter::On);
-    definition.options.push(VpsOption::Bandwidth(100));
+    definition.options.push(ServerOption::Bandwidth(100));
     host.ok(EngineRequest::Start(fence(1), definition.clone()));
     host.start(2);
     assert_eq!(classifiers(&host), 0);
@@ -226,7 +226,7 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     host.start_engine_service(&[]);
     let refused = [
         (
-            LeaseGrant { renewed: Vec::new(), released: vec![vps(1)], ..overtaken.clone() },
+            LeaseGrant { renewed: Vec::new(), released: vec![server(1)], ..overtaken.clone() },
             ProblemCode::Fenced,
             "a later",
         ),
@@ -234,7 +234,7 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
         (grant(26 * HOUR, &[1]), ProblemCode::Invalid, "more than 25 hours ahead"),
         (LeaseGrant { until_millis: u64::MAX, ..grant(HOUR, &[1]) }, ProblemCode::Invalid, "25 hours"),
         (LeaseGrant { sequence: u64::MAX, ..grant(HOUR, &[1]) }, ProblemCode::Invalid, "in the future"),
-        (LeaseGrant { renewed: vec![(vps(1), 601)], ..grant(HOUR, &[]) }, ProblemCode::Invalid, "0 to 600"),
+        (LeaseGrant { renewed: vec![(server(1), 601)], ..grant(HOUR, &[]) }, ProblemCode::Invalid, "0 to 600"),
     ];
     for (grant, code, words) in refused {
         host.refuses(EngineRequest::LeaseFrom(grant), code, words);
@@ -273,7 +273,7 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
 fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     require_root!();
     let mut host = host_with(&[1, 2]);
-    let first = host.client.directory().join(format!("servers/{}", vps(1)));
+    let first = host.client.directory().join(format!("servers/{}", server(1)));
     host.start(1);
     host.start(2);
     host.kill_service();
@@ -340,7 +340,7 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
 fn watch(host: &Host, claim: Option<u64>) -> Findings {
     let (name, address) = ("lan".to_owned(), ADDRESS.parse().unwrap());
     let claim = claim.map(|epoch| WatchedServer {
-        vps: vps(1),
+        server: server(1),
         holder: HostId::new(2),
         epoch: Epoch::new(epoch),
         network: name.clone(),
@@ -373,7 +373,7 @@ fn forge_claim(host: &Host) {
 wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW); wire.bind(('br9', 0))
 notice = b'PLSD' + bytes([3, 1, 0, 0]) + bytes(8) + bytes.fromhex(sys.argv[1]) + bytes([9]) + bytes(15)
 wire.send(bytes.fromhex('ffffffffffff 020000000009 88b5') + notice)";
-    output_of(host.command("python3").args(["-c", script, &vps(1).to_string()]));
+    output_of(host.command("python3").args(["-c", script, &server(1).to_string()]));
 }
 
 #[test]
@@ -386,7 +386,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     assert_eq!(path(&host).map(|path| (path.filter, path.is_gateway)), Some((None, true)));
     let (confirmed_at, address) = (since_boot(), ADDRESS.parse().unwrap());
     let fenced =
-        FencedServer { vps: vps(1), epoch: Epoch::new(1), network: "lan".to_owned(), address, confirmed_at };
+        FencedServer { server: server(1), epoch: Epoch::new(1), network: "lan".to_owned(), address, confirmed_at };
     send(&host, LeaseGrant { fenced: vec![fenced], ..grant(SOON, &[1]) });
     host.kill_service();
     wait_for_clock(confirmed_at + 2 * GATEWAY_LEASE);
@@ -427,7 +427,7 @@ fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     host.kill_service();
     host.start_engine_service(&[]);
     wait_until("it starts by itself", || !host.running().is_empty());
-    assert_eq!(Vec::from_iter(host.running().iter().map(|own| own.vps)), [vps(1)]);
+    assert_eq!(Vec::from_iter(host.running().iter().map(|own| own.server)), [server(1)]);
     host.ok(EngineRequest::Alone(AloneRequest::Run { with_copies: false, is_trial: false }));
     wait_until("a person has started the other", || host.reaches("10.9.0.2"));
 }

@@ -7,10 +7,10 @@ use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
 
 use engine_protocol::{EngineRequest, RunConfig};
-use log_format::event::{StoreKind, Swap, VpsOption};
+use log_format::event::{StoreKind, Swap, ServerOption};
 use serde_json::Value;
 
-use crate::host::{Host, fence, image, make, make_template, require_root, point, running, vps, wait_until};
+use crate::host::{Host, fence, image, make, make_template, require_root, point, running, server, wait_until};
 use crate::machines::empty_disk;
 use crate::session::script;
 
@@ -59,7 +59,7 @@ fn seen(host: &Host) -> Seen {
 }
 
 fn limited(host: &Host, memory_mib: u64) -> RunConfig {
-    let options = vec![VpsOption::Processes(40), VpsOption::Swap(Swap(Some(8 * MIB))), VpsOption::Io(5)];
+    let options = vec![ServerOption::Processes(40), ServerOption::Swap(Swap(Some(8 * MIB))), ServerOption::Io(5)];
     RunConfig { memory_bytes: memory_mib * MIB, options, ..host.definition(1) }
 }
 
@@ -151,7 +151,7 @@ fn memory_below_the_use_waits_for_the_next_start() {
 
 /// The bytes a second to which QEMU limits the reading and the writing of server 1.
 fn throttles(host: &Host) -> [u64; 2] {
-    let folder = fs::File::open(host.client.directory().join(format!("servers/{}", vps(1)))).unwrap();
+    let folder = fs::File::open(host.client.directory().join(format!("servers/{}", server(1)))).unwrap();
     let mut socket = UnixStream::connect(format!("/proc/self/fd/{}/qmp.sock", folder.as_raw_fd())).unwrap();
     socket.write_all(br#"{"execute": "qmp_capabilities"} {"execute": "query-block"}"#).unwrap();
     let mut answers = BufReader::new(socket).lines().map(|line| line.unwrap().parse::<Value>().unwrap());
@@ -164,7 +164,7 @@ fn a_machine_is_throttled_from_its_start_and_while_it_runs() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
-    let at = |megabytes| RunConfig { options: vec![VpsOption::Io(megabytes)], ..host.definition(1) };
+    let at = |megabytes| RunConfig { options: vec![ServerOption::Io(megabytes)], ..host.definition(1) };
     host.ok(EngineRequest::Start(fence(1), at(5)));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     assert_eq!(throttles(&host), [5_000_000; 2]);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::{ExitCause, EngineRequest, EngineResponse, PauseReason, PoolFault, ServerLiveness, Liveness};
 use log_format::event::{PoolSite, StoreKind};
 
-use crate::host::{Host, POOL, fence, make_template, require_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, make_template, require_root, output_of, point, server, wait_until};
 use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 
 /// Runs the line that is written to /next, once.
@@ -21,7 +21,7 @@ fn all_liveness(host: &Host) -> Liveness {
 }
 
 pub(crate) fn liveness(host: &Host, number: u8) -> Option<ServerLiveness> {
-    all_liveness(host).servers.into_iter().find(|server| server.vps == vps(number))
+    all_liveness(host).servers.into_iter().find(|liveness| liveness.server == server(number))
 }
 
 /// Waits until the vitals of a server are as wanted, and returns them.

@@ -8,13 +8,13 @@ use engine_protocol::HealthCheckResult::{Answered, Nearby, Silent, Unknown};
 use engine_protocol::{HealthProbe, Contents, EngineRequest, EngineResponse, Isolation, RunConfig, Running};
 use log_format::event::{
     AddressFilter, Filtered, InboundPorts, PortRange, PortRule, ProblemCode, Protocol, StoreKind,
-    Virtualization, VpsOption,
+    Virtualization, ServerOption,
 };
 
 use crate::preflight::check;
 use crate::host::{
     Host, WORKSPACE, fence, image, mac, make, make_template, require_root, not_run, output_of, point, running,
-    vps, wait_until,
+    server, wait_until,
 };
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
 use crate::ports::{filtered, filtered_under, in_mode, reconfigure};
@@ -107,10 +107,10 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     host.refuses(EngineRequest::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_machine(&host, &format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
     wait_until("the guest's change shows", || {
-        host.running() == [Running { vps: vps(1), mac: Some(mac(88)), is_impaired: false }]
+        host.running() == [Running { server: server(1), mac: Some(mac(88)), is_impaired: false }]
     });
     assert!(host.stop(1, 120).unwrap().is_graceful);
-    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
     assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
 }
 
@@ -191,7 +191,7 @@ fn its_closed_port_admits_only_the_named(host: &Host) {
         let from = vec![source.parse().unwrap()];
         let rules = vec![PortRule { protocol: Protocol::Tcp, ports: PortRange::single(23), from }];
         let mut definition = in_mode(host, 1, AddressFilter::Off);
-        definition.options.push(VpsOption::Ports(InboundPorts { rules, closes_others: true }));
+        definition.options.push(ServerOption::Ports(InboundPorts { rules, closes_others: true }));
         reconfigure(host, 1, definition);
     };
     open_shell_to("192.0.2.0/24");

@@ -11,9 +11,9 @@ use engine_protocol::session::{Frame, HEAD_BYTES, SessionRequest};
 use engine_protocol::{
     EngineRequest, EngineResponse, Hardware, MigrationRequest, MigrationSession, RunConfig,
 };
-use log_format::event::{ProblemCode, StoreKind, VpsOption};
+use log_format::event::{ProblemCode, StoreKind, ServerOption};
 
-use crate::host::{Host, POOL, fence, fence_in, image, make, require_root, output_of, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, image, make, require_root, output_of, server, wait_until};
 use crate::machines::disk_of;
 use crate::session::Session;
 use crate::small_machine::{count, has_counted, is_running, make_counter};
@@ -62,7 +62,7 @@ impl Pair {
 
     fn hardware(&self) -> Hardware {
         let json =
-            self.hosts[0].session(SessionRequest::Migration(MigrationSession::Describe(vps(1))), b"").bytes();
+            self.hosts[0].session(SessionRequest::Migration(MigrationSession::Describe(server(1))), b"").bytes();
         serde_json::from_slice(&json).unwrap()
     }
 
@@ -184,7 +184,7 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
     };
     target.ok(check(good.clone()));
     let odd =
-        RunConfig { name: "a b".to_owned(), options: vec![VpsOption::Uefi(true)], ..good.definition.clone() };
+        RunConfig { name: "a b".to_owned(), options: vec![ServerOption::Uefi(true)], ..good.definition.clone() };
     for (hardware, words) in [
         (Hardware { version: (99, 1), ..good.clone() }, "older than the machine's, 99.1"),
         (

@@ -7,7 +7,7 @@ use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, POOL, fence, fence_in, image, make, require_root, output_of, point, running, vps, wait_until,
+    Host, POOL, fence, fence_in, image, make, require_root, output_of, point, running, server, wait_until,
 };
 use crate::machines;
 
@@ -75,7 +75,7 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     host.kill_service();
     host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
-    let first = Contents::Point { of: vps(1), point: point(1) };
+    let first = Contents::Point { of: server(1), point: point(1) };
     host.ok(make(fence(2), first.clone(), None));
     host.start(2);
     assert_eq!(host.running(), [running(1), running(2)]);
@@ -92,12 +92,12 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     assert_eq!(host.running(), []);
     // A slow pool first gets an answer without fresh figures.
     wait_until("the volume is missed", || {
-        host.execute(EngineRequest::Inspect(vps(1))).is_err_and(|problem| {
+        host.execute(EngineRequest::Inspect(server(1))).is_err_and(|problem| {
             problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")
         })
     });
     host.ok(make(fence_in(1, 3), first.clone(), None));
-    host.ok(EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) });
+    host.ok(EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(1) });
     host.refuses(make(fence(3), first, None), ProblemCode::Missing, "");
     host.ok(EngineRequest::Start(fence_in(1, 3), host.definition(1)));
     assert_eq!(read_mark(&host, 1), "a");

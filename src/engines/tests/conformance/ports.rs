@@ -5,10 +5,10 @@ use std::net::UdpSocket;
 use std::os::fd::AsFd;
 
 use engine_protocol::{EngineRequest, EngineResponse, Isolation, NicConfig, RunConfig, Running};
-use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, ServerOption};
 
 use crate::preflight::check;
-use crate::host::{Host, fence, mac, make_template, require_root, output_of, running, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, output_of, running, server, wait_until};
 
 /// Claims a foreign address at once, notes that it has booted, and reboots at `SIGTERM`.
 const FORGER: &str = "busybox ip address add 10.9.0.99/24 dev eth0
@@ -21,7 +21,7 @@ pub(crate) fn in_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig
     let plain = host.definition(number);
     let (address, gateway) = (format!("fd09::{number}/64").parse().unwrap(), "fd09::fe".parse().unwrap());
     let more_addresses = vec![NicConfig { address, gateway, ..plain.card.clone().unwrap() }];
-    RunConfig { more_addresses, options: vec![VpsOption::AddressFilter(mode)], ..plain }
+    RunConfig { more_addresses, options: vec![ServerOption::AddressFilter(mode)], ..plain }
 }
 
 #[track_caller]
@@ -34,7 +34,7 @@ pub(crate) fn filtered_under(host: &Host, isolation: &Isolation, number: u8) -> 
     let EngineResponse::Filtered(reports) = host.ok(EngineRequest::Isolate(isolation.clone())) else {
         panic!("another answer")
     };
-    reports.into_iter().filter(|report| report.vps == vps(number)).flat_map(|report| report.packets).collect()
+    reports.into_iter().filter(|report| report.server == server(number)).flat_map(|report| report.packets).collect()
 }
 
 pub(crate) fn filtered(host: &Host, number: u8) -> Vec<Filtered> {
@@ -164,7 +164,7 @@ fn a_card_is_held_to_its_bandwidth_in_both_directions() {
     host.ok(make_template(fence(1), "busybox"));
     let limited = |mbps| {
         let mut definition = in_mode(&host, 1, AddressFilter::On);
-        definition.options.push(VpsOption::Bandwidth(mbps));
+        definition.options.push(ServerOption::Bandwidth(mbps));
         definition
     };
     let buckets = |rate: &str| {
@@ -250,7 +250,7 @@ fn a_port_is_an_untagged_member_of_its_vlan_alone() {
     }
     let reaches = |to: u8| host.shell(1, &format!("ping -c 1 -W 1 10.9.0.{to} >/dev/null; echo $?")) == "0\n";
     let port = || {
-        let file = host.client.directory().join(format!("servers/{}/ports/0.port", vps(1)));
+        let file = host.client.directory().join(format!("servers/{}/ports/0.port", server(1)));
         fs::read_to_string(file).unwrap().trim().to_owned()
     };
     let is_only_in = |vlan: u16, neighbour: u8, stranger: u8| {

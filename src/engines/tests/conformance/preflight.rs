@@ -5,15 +5,15 @@ use std::fs;
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, TargetRequirements};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, point, server, wait_until};
 
 fn points(number: u8) -> EngineRequest {
-    EngineRequest::Points { vps: vps(number), pool: POOL.to_owned() }
+    EngineRequest::Points { server: server(number), pool: POOL.to_owned() }
 }
 
 pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut TargetRequirements)) -> EngineRequest {
     let mut needs =
-        TargetRequirements { vps: vps(1), definition: host.definition(1), point: Some(point(1)), is_memory_checked: true };
+        TargetRequirements { server: server(1), definition: host.definition(1), point: Some(point(1)), is_memory_checked: true };
     edit(&mut needs);
     EngineRequest::CheckRequirements(needs)
 }
@@ -24,7 +24,7 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
     for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
         let host = Host::new(kind);
         let measure =
-            |number| EngineRequest::Measure { vps: vps(1), pool: POOL.to_owned(), point: point(number) };
+            |number| EngineRequest::Measure { server: server(1), pool: POOL.to_owned(), point: point(number) };
         host.ok(make_template(fence(1), "busybox"));
         host.ok(EngineRequest::Snapshot(fence(1), point(1)));
         assert_eq!(host.ok(points(1)), EngineResponse::Points(vec![point(1)]));
@@ -71,7 +71,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     let without_memory =
         check(&host, |needs| (needs.definition.memory_bytes, needs.is_memory_checked) = (32 << 40, false));
     host.refuses(without_memory, ProblemCode::Invalid, engine_protocol::VOLUME_IN_THE_WAY);
-    host.ok(check(&host, |needs| (needs.vps, needs.point) = (vps(2), None)));
+    host.ok(check(&host, |needs| (needs.server, needs.point) = (server(2), None)));
     assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
     host.run("ip link add br9 type veth peer name wire");
     host.refuses(check(&host, |_| {}), ProblemCode::Invalid, "is not a bridge");
@@ -103,12 +103,12 @@ fn a_wipe_leaves_a_volume_that_this_service_has_neither_made_nor_started() {
     host.ok(EngineRequest::MakePool { name: "moved".to_owned(), kind: StoreKind::Btrfs, site });
     host.ok(make_template(fence(1), "busybox"));
     // Root deletes a fence that a wrong epoch has raised.
-    fs::remove_file(host.client.directory().join(format!("fences/{}.json", vps(1)))).unwrap();
+    fs::remove_file(host.client.directory().join(format!("fences/{}.json", server(1)))).unwrap();
     host.start(1);
-    host.beside_service(&format!("btrfs subvolume create pools/moved/mount/palisade/volumes/{}", vps(1)));
+    host.beside_service(&format!("btrfs subvolume create pools/moved/mount/palisade/volumes/{}", server(1)));
     for epoch in [1, 2] {
         host.ok(EngineRequest::Wipe(fence_in(1, epoch)));
         let left = host.beside_service("echo pools/*/mount/palisade/volumes/*");
-        assert_eq!(left, format!("pools/moved/mount/palisade/volumes/{}\n", vps(1)));
+        assert_eq!(left, format!("pools/moved/mount/palisade/volumes/{}\n", server(1)));
     }
 }

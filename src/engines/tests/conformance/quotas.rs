@@ -4,10 +4,10 @@ use std::fs;
 
 use engine_protocol::session::{GuestPath, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, EngineResponse, Priority, RunConfig, Space};
-use log_format::event::{PoolChange, PoolSite, ProblemCode, StoreKind, VpsOption};
+use log_format::event::{PoolChange, PoolSite, ProblemCode, StoreKind, ServerOption};
 
 use crate::host::{
-    Host, POOL, block_on, fence, fence_in, make, make_template, require_root, point, vps, wait_until,
+    Host, POOL, block_on, fence, fence_in, make, make_template, require_root, point, server, wait_until,
 };
 use crate::rollback::transfer;
 use crate::session::script;
@@ -15,7 +15,7 @@ use crate::session::script;
 const MIB: u64 = 1 << 20;
 
 fn with_disk(host: &Host, number: u8, mib: u64) -> RunConfig {
-    RunConfig { options: vec![VpsOption::Disk(mib * MIB)], ..host.definition(number) }
+    RunConfig { options: vec![ServerOption::Disk(mib * MIB)], ..host.definition(number) }
 }
 
 /// Whether a guest can add so many MiB to a file.
@@ -48,7 +48,7 @@ fn a_disk_holds_its_size(kind: StoreKind) {
     assert!(writes(&host, 1, "/more", 16));
 
     // The copy of a full disk starts, even with a limit below its use.
-    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
     host.ok(EngineRequest::Start(fence(2), with_disk(&host, 2, 4)));
     assert!(!writes(&host, 2, "/new", 8));
     host.shell(2, "rm /more");
@@ -98,7 +98,7 @@ fn servers_that_write_without_end_leave_a_neighbour_its_room_also_without_the_se
     });
     assert!(writes(&host, 2, "/calls", 5) && writes(&host, 3, "/calls", 5));
     assert!(space(&host).free_bytes > 32 * MIB, "{:?}", space(&host));
-    let upload = GuestPath { vps: vps(1), path: "/upload".to_owned(), is_archive: false };
+    let upload = GuestPath { server: server(1), path: "/upload".to_owned(), is_archive: false };
     let refused = host.session(SessionRequest::Upload(upload), &vec![1; 20 << 20]);
     refused.assert_failed(ProblemCode::NoSpace, "does not fit into the server's disk");
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));

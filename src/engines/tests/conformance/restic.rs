@@ -14,7 +14,7 @@ use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 
 use crate::host::{
-    Host, POOL, fence, fence_in, image, make, make_template, require_root, output_of, point, vps, wait_until,
+    Host, POOL, fence, fence_in, image, make, make_template, require_root, output_of, point, server, wait_until,
 };
 use crate::machines;
 
@@ -54,7 +54,7 @@ fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
         ports: None,
         format: Manifest::FORMAT,
         name: "pbx1".to_owned(),
-        id: vps(1),
+        id: server(1),
         point: Some(point(backup)),
         taken_at: Timestamp::parse(&format!("2026-01-01T00:00:{backup:02}Z")).unwrap(),
         cluster: ClusterId::new([7; 16]),
@@ -106,7 +106,7 @@ fn restore(from: &RepositoryAccess, backup: u8, server: u8) -> EngineRequest {
 }
 
 fn download(from: &RepositoryAccess, backup: u8, path: &str) -> SessionRequest {
-    let file = GuestPath { vps: vps(1), path: path.to_owned(), is_archive: false };
+    let file = GuestPath { server: server(1), path: path.to_owned(), is_archive: false };
     SessionRequest::Repository(
         from.clone(),
         RepositorySession::Download(POOL.to_owned(), file, point(backup)),
@@ -172,7 +172,7 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
         let repository = folder(&host);
         let ask = |request| EngineRequest::Repository(repository.clone(), request);
         let find = |backup| {
-            ask(RepositoryRequest::Find { vps: vps(1), pool: POOL.to_owned(), point: point(backup) })
+            ask(RepositoryRequest::Find { server: server(1), pool: POOL.to_owned(), point: point(backup) })
         };
         let replace = |backup| {
             ask(RepositoryRequest::Replace {

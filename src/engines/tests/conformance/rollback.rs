@@ -8,7 +8,7 @@ use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::{HostId, JobId};
 
 use crate::host::{
-    Host, POOL, block_on, fence, fence_in, image, make_template, require_root, output_of, point, vps,
+    Host, POOL, block_on, fence, fence_in, image, make_template, require_root, output_of, point, server,
 };
 use crate::machines;
 
@@ -19,7 +19,7 @@ fn replace(epoch: u64, number: u8) -> EngineRequest {
 }
 
 fn drop_snapshot(host: &Host, number: u8) {
-    host.ok(EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(number) });
+    host.ok(EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(number) });
 }
 
 fn copy(host: &Host, epoch: u64, number: u8, to_pool: &str, is_return: bool) -> Result<Transfer, Problem> {
@@ -64,7 +64,7 @@ fn a_backup_returns_and_replaces_the_volume_on_btrfs() {
     host.refuses(replace(6, 4), ProblemCode::Fenced, "epoch 6 < 7");
     // A service that was killed after the wipe has left no volume.
     output_of(
-        Command::new("mv").arg(host.volume(1)).arg(host.volume(1).join(format!("../../drafts/{}", vps(1)))),
+        Command::new("mv").arg(host.volume(1)).arg(host.volume(1).join(format!("../../drafts/{}", server(1)))),
     );
     host.ok(replace(7, 4));
     assert_eq!(contents(&host), "14");
@@ -129,7 +129,7 @@ fn roll_back_to_a_backup(host: &Host, kind: StoreKind) {
         assert_eq!(contents(host), expected);
     }
     drop_snapshot(host, 1);
-    let points = host.ok(EngineRequest::Points { vps: vps(1), pool: POOL.to_owned() });
+    let points = host.ok(EngineRequest::Points { server: server(1), pool: POOL.to_owned() });
     assert_eq!(points, EngineResponse::Points([3, 4, 5].map(point).into()));
 }
 

@@ -12,7 +12,7 @@ use engine_protocol::{
 use log_format::event::{Forward, PortRange, ProblemCode, Protocol, StoreKind};
 use log_format::ids::HostId;
 
-use crate::host::{Host, PROGRAM, fence, make_template, require_root, output_of, vps, wait_until};
+use crate::host::{Host, PROGRAM, fence, make_template, require_root, output_of, server, wait_until};
 use crate::leases::{HOUR, renew};
 use crate::ports::in_guest;
 
@@ -138,7 +138,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     let (mut host, name) = (Host::new(StoreKind::Btrfs), "switch".to_owned());
     let claim = Claim {
         address: PUBLIC,
-        servers: vec![vps(1)],
+        servers: vec![server(1)],
         server_name: "pbx1".to_owned(),
         bridge: Some("br9".to_owned()),
         hook: Some(name.clone()),

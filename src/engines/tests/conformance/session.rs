@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::session::{Exec, Frame, HEAD_BYTES, MAX_BODY, SessionRequest};
 use log_format::event::{Problem, ProblemCode};
 
-use crate::host::{Host, block_on, vps};
+use crate::host::{Host, block_on, server};
 
 /// The longest wait for a frame: far more than a loaded machine needs.
 const DEADLINE: Duration = Duration::from_secs(180);
@@ -58,7 +58,7 @@ impl Host {
 /// The request to run a script as root of a container, without a terminal.
 pub(crate) fn script(number: u8, text: &str) -> SessionRequest {
     let command = ["/bin/sh", "-c", text].map(str::to_owned).into();
-    SessionRequest::Exec(vps(number), Exec { command, ..Exec::default() })
+    SessionRequest::Exec(server(number), Exec { command, ..Exec::default() })
 }
 
 impl Session {

@@ -6,17 +6,17 @@ use std::os::fd::AsFd;
 
 use engine_protocol::session::{Frame, SIP_REPORT_ADDRESS, SessionRequest, SipReport};
 use log_format::event::StoreKind;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
-use crate::host::{Host, fence, make_template, require_root, vps, wait_until};
+use crate::host::{Host, fence, make_template, require_root, server, wait_until};
 use crate::session::Session;
 
 /// The next report of a session: its server and its datagram.
 #[track_caller]
-pub(crate) fn next_report(session: &Session) -> (VpsId, Vec<u8>) {
+pub(crate) fn next_report(session: &Session) -> (ServerId, Vec<u8>) {
     let Frame::Data(body) = session.receive() else { panic!("the session has ended") };
     let report = SipReport::parse(&body).unwrap();
-    (report.vps, report.datagram.to_vec())
+    (report.server, report.datagram.to_vec())
 }
 
 /// The network namespace of a running container.
@@ -58,14 +58,14 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
     let session = host.open(SessionRequest::SipReports).unwrap();
     host.start(3);
     host.start(2);
-    assert_eq!(next_report(&session), (vps(2), Vec::new()), "the service says that it listens");
+    assert_eq!(next_report(&session), (server(2), Vec::new()), "the service says that it listens");
     assert!(!is_listened_to(&network_of(&host, 3)), "this container does not report");
 
     let first_run = network_of(&host, 2);
     let over = |protocol: u8| [&b"HEP3\0\x14\0\0\0\x01\0\x07\x02\0\0\0\x02\0\x07"[..], &[protocol]].concat();
     let (udp, tcp, longest) = (over(17), over(6), vec![7; 65_507]);
     report(&first_run, &[&udp, &[], &tcp, &longest]);
-    assert_eq!([next_report(&session), next_report(&session)], [(vps(2), tcp), (vps(2), longest)]);
+    assert_eq!([next_report(&session), next_report(&session)], [(server(2), tcp), (server(2), longest)]);
 
     // Together these exceed the budget, so the last one waits in the socket for a new budget.
     let long = vec![8; 60_000];
@@ -74,11 +74,11 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
 
     // The reboot would kill a shell that has not ended yet.
     host.shell(2, "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &");
-    assert_eq!(next_report(&session), (vps(2), Vec::new()), "the service listens after a reboot");
+    assert_eq!(next_report(&session), (server(2), Vec::new()), "the service listens after a reboot");
     wait_until("the socket of the first run is closed", || !is_listened_to(&first_run));
     let second_run = network_of(&host, 2);
     report(&second_run, &[b"again"]);
-    assert_eq!(next_report(&session), (vps(2), b"again".to_vec()));
+    assert_eq!(next_report(&session), (server(2), b"again".to_vec()));
 
     drop(session);
     wait_until("the socket is closed with its session", || !is_listened_to(&second_run));

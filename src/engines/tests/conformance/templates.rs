@@ -11,7 +11,7 @@ use engines::Client;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, POOL, PROGRAM, Scratch, WORKSPACE, block_on, fence, require_root, output_of, point, vps, wait_until,
+    Host, POOL, PROGRAM, Scratch, WORKSPACE, block_on, fence, require_root, output_of, point, server, wait_until,
 };
 use crate::sip_reports::next_report;
 
@@ -134,9 +134,9 @@ fn try_telephone_system(template: &str) -> Host {
         assert_eq!(dial("call 100 secret-100 600"), "200 voice 200", "{transport}");
     }
     let is_over_tls = |start: &str| {
-        let (server, datagram) = next_report(&reports);
+        let (server_id, datagram) = next_report(&reports);
         let text = String::from_utf8_lossy(&datagram);
-        assert!(server == vps(2) && !text.contains("Via: SIP/2.0/UDP 10.9.0.254"), "{text}");
+        assert!(server_id == server(2) && !text.contains("Via: SIP/2.0/UDP 10.9.0.254"), "{text}");
         text.starts_with("HEP3") && text.contains(start) && text.contains("SIP/2.0/TLS")
     };
     for start in ["REGISTER sip:", "SIP/2.0 401", "SIP/2.0 200"] {
@@ -176,7 +176,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     host.shell(2, &format!("systemctl restart {template}"));
     assert_eq!(key(2), first_key, "a restart keeps the key");
     host.ok(EngineRequest::Snapshot(fence(2), point(1)));
-    let original = Contents::Point { of: vps(2), point: point(1) };
+    let original = Contents::Point { of: server(2), point: point(1) };
     host.ok(make_volume(3, original, GuestSetup { is_clone: true, ..GuestSetup::default() }));
     boot(host, 3);
     assert_eq!(phone(host, "10.9.0.3", "tls call 102 third.secret 600"), "200 voice 200");

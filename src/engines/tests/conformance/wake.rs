@@ -9,12 +9,12 @@ use std::time::Duration;
 use engine_protocol::{DeadConnection, EngineRequest, HiddenResets, RunConfig};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, mac, make_template, require_root, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, server, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 
 fn wake(definition: &RunConfig, own: SocketAddr, peer: SocketAddr) -> EngineRequest {
     EngineRequest::Wake(
-        vps(1),
+        server(1),
         definition.clone(),
         vec![DeadConnection { own, peer, sequence: 0, acknowledged: 0 }],
     )

@@ -7,7 +7,7 @@ use engines::Client;
 use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, StoreKind};
 
-use crate::host::{Host, MIB, POOL, VPS, point};
+use crate::host::{Host, MIB, POOL, SERVER, point};
 use crate::machine::{isolated, isolated_with_zfs, sh};
 
 for_every_store!(a_pool_in_a_file_is_adopted_where_it_is_with_all_its_data);
@@ -42,8 +42,8 @@ fn adopt_and_check(mut host: Host, path: &str, [old, new]: [Vec<u8>; 2]) {
     let again = new_service().adopt("twice", path, &CallContext::default());
     assert!(again.unwrap_err().detail.contains("pool found already"));
     host.store = new_service().get("found").unwrap();
-    assert_eq!((host.store.kind(), Vec::from_iter(host.store.servers().unwrap())), (kind, vec![VPS]));
-    assert!(host.store.made_at(VPS, point(1)).unwrap().nanos() > 1_700_000_000_000_000_000);
+    assert_eq!((host.store.kind(), Vec::from_iter(host.store.servers().unwrap())), (kind, vec![SERVER]));
+    assert!(host.store.made_at(SERVER, point(1)).unwrap().nanos() > 1_700_000_000_000_000_000);
     assert!(host.read(&host.volume()) == new);
     host.assert_holds(1, &old);
 }

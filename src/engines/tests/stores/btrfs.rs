@@ -7,11 +7,11 @@ use engines::stores::{CallContext, Incoming, Pools, Snapshot, StreamHeader};
 use engines::streams;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use crate::host::{Host, MIB, POOL, VPS, connection, point, ship, shipment};
+use crate::host::{Host, MIB, POOL, SERVER, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};
 
 fn path_of(host: &Host, number: u16) -> String {
-    format!("{}/pools/main/mount/palisade/points/{VPS}-{}", host.client.directory().display(), point(number))
+    format!("{}/pools/main/mount/palisade/points/{SERVER}-{}", host.client.directory().display(), point(number))
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
         // The second and third go forth, and the fourth back to a base that was never received.
         for (number, from, to) in [(1, &a, &b), (2, &a, &b), (3, &a, &b), (4, &b, &a)] {
             if number == 4 {
-                b.restore(VPS, 3);
+                b.restore(SERVER, 3);
             }
             sh(&format!(
                 "cd {}; dd if=/dev/urandom of=log/journal bs=64k count=4 seek={} conv=notrunc,fsync
@@ -110,10 +110,10 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
         }
         let list = |pool: &str| {
             let find = "find . -printf '%p %y %m %U:%G %n %l\\n' | sort; cat data later e/same | cksum";
-            sh(&format!("cd /mnt/fs/{pool}/palisade/points/{VPS}-{}; {find}", point(2)))
+            sh(&format!("cd /mnt/fs/{pool}/palisade/points/{SERVER}-{}; {find}", point(2)))
         };
         assert_eq!(list("backup"), list(POOL));
-        host.store.wipe(VPS).unwrap();
+        host.store.wipe(SERVER).unwrap();
         assert_eq!(sh("cd /mnt/fs/main/palisade; find volumes drafts -mindepth 1"), "");
     });
 }
@@ -183,7 +183,7 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
             let stream =
                 [b"btrfs-stream\0\x01\0\0\0".to_vec(), opening, commands.concat(), command(21, &[])].concat();
             let cargo = StreamHeader {
-                vps: VPS,
+                server: SERVER,
                 snapshot: Snapshot { point: point(number), guid: [7; 16] },
                 base: None,
             };

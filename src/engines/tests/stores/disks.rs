@@ -6,7 +6,7 @@ use engine_protocol::{DamagedFile, PoolFlaw};
 use engines::stores::{CallContext, MaintenanceWork, Pools};
 use log_format::event::{PoolSite, StoreKind};
 
-use crate::host::{POOL, VPS};
+use crate::host::{POOL, SERVER};
 use crate::machine::{isolated, isolated_with_zfs, sh};
 
 const SERVICE: &str = "/mnt/service";
@@ -48,13 +48,13 @@ fn mirror(label: &str) -> (Pools, [Disk; 2]) {
     ));
     let pools = make(StoreKind::Btrfs, "/mnt/srv/pool");
     let store = pools.get(POOL).unwrap();
-    store.draft(VPS, None, &CallContext::default()).unwrap();
-    store.finish(VPS).unwrap();
+    store.draft(SERVER, None, &CallContext::default()).unwrap();
+    store.finish(SERVER).unwrap();
     (pools, [first, second])
 }
 
 fn file(name: &str) -> String {
-    format!("/mnt/srv/pool/palisade/volumes/{VPS}/{name}")
+    format!("/mnt/srv/pool/palisade/volumes/{SERVER}/{name}")
 }
 
 /// Writes a file whose blocks [`rot`] can find.
@@ -168,7 +168,7 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
         sh(&format!("cd {}; mkfifo pipe; ln -s /dev/zero link; truncate -s 1P holes", file("")));
         ["a", "b"].into_iter().for_each(|disk| rot(disk, "voicemail"));
         assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("cannot be repaired"));
-        let damaged = DamagedFile { vps: VPS, path: "/voicemail".to_owned(), is_copy: false };
+        let damaged = DamagedFile { server: SERVER, path: "/voicemail".to_owned(), is_copy: false };
         assert_eq!(flaws(&boot()), [PoolFlaw::Damaged(vec![damaged])]);
         sh(&format!("rm {}", file("voicemail")));
         pools.scrub(POOL, &context).unwrap();

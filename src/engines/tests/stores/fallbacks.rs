@@ -7,7 +7,7 @@ use engines::stores::{CallContext, Pools};
 use engines::streams;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, MIB, VPS, connection, point, shipment};
+use crate::host::{Host, MIB, SERVER, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
 
 for_every_store_and_ceph!(a_full_stream_follows_one_that_a_store_fails_at);
@@ -34,7 +34,7 @@ fn spoil(host: &Host, base: u16, pattern: &str) {
     let folder = host.client.directory();
     match host.store.kind() {
         StoreKind::Qcow2 => drop(sh(&format!(
-            "ln -s nowhere {}/pools/main/mount/palisade/points/{VPS}-{}/files/lost",
+            "ln -s nowhere {}/pools/main/mount/palisade/points/{SERVER}-{}/files/lost",
             folder.display(),
             point(base)
         ))),

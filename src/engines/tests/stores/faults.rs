@@ -10,7 +10,7 @@ use log_format::ids::Epoch;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::host::{Host, MIB, VPS, connection, point, ship, shipment};
+use crate::host::{Host, MIB, SERVER, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};
 
 /// How often each fault happens to each store.
@@ -169,7 +169,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
 async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathBuf {
     let folder = b.folder().join("mount");
     let home = if b.store.kind() == StoreKind::Zfs { folder } else { folder.join("palisade") };
-    let spool = home.join(format!("spools/{VPS}-{}", shipment.point));
+    let spool = home.join(format!("spools/{SERVER}-{}", shipment.point));
     let strike = async |_: &mut [u8]| {
         let mut polls = tokio::time::interval(Duration::from_millis(10));
         while spool.metadata().map_or(0, |found| found.len()) < MIB as u64 {
@@ -217,7 +217,7 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     assert!(!spool.exists());
 
     // A late request does not bring it back.
-    let late = a.store.snapshot(VPS, point(3), None, &CallContext::default()).unwrap_err();
+    let late = a.store.snapshot(SERVER, point(3), None, &CallContext::default()).unwrap_err();
     assert!(late.detail.contains("is not taken again") && a.points() == [2, 4], "{late}");
 }
 
@@ -238,7 +238,7 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
     let dropping = async |_: &mut [u8]| {
         tokio::join!(a.drop_point(1), b.drop_point(1));
         // The service wipes only a volume that it has noted as its own.
-        let fence = a.client.directory().join(format!("fences/{VPS}.json"));
+        let fence = a.client.directory().join(format!("fences/{SERVER}.json"));
         sh(&format!(r#"sed -i 's/null/["{}",1]/' {}"#, a.pool, fence.display()));
         a.client.execute(EngineRequest::Wipe(shipment(2, None).fence)).await.unwrap();
         true
@@ -257,7 +257,7 @@ fn a_later_epoch_ends_a_running_transfer() {
         a.create(2 * MIB);
         a.snapshot(1);
         let taking_over = async |_: &mut [u8]| {
-            b.client.execute(EngineRequest::Stop(Fence { vps: VPS, epoch: Epoch::new(2) }, 0)).await.is_ok()
+            b.client.execute(EngineRequest::Stop(Fence { server: SERVER, epoch: Epoch::new(2) }, 0)).await.is_ok()
         };
         let clients = [a.client.clone(), b.client.clone()];
         let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over).await.unwrap_err();

@@ -11,15 +11,15 @@ use engine_protocol::{EngineRequest, Fence, TransferRequest};
 use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
-use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, ServerId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};
 
 pub(crate) const POOL: &str = "main";
-pub(crate) const VPS: VpsId = VpsId::new([0xa1; 16]);
+pub(crate) const SERVER: ServerId = ServerId::new([0xa1; 16]);
 /// Holds the volumes that a test makes to read a snapshot.
-const READER: VpsId = VpsId::new([0xee; 16]);
+const READER: ServerId = ServerId::new([0xee; 16]);
 pub(crate) const MIB: usize = 1 << 20;
 
 pub(crate) fn point(number: u16) -> RecoveryPointId {
@@ -30,7 +30,7 @@ pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferReque
     TransferRequest {
         is_return: false,
         job: JobId::default(),
-        fence: Fence { vps: VPS, epoch: Epoch::new(1) },
+        fence: Fence { server: SERVER, epoch: Epoch::new(1) },
         point: point(number),
         from_pool: POOL.to_owned(),
         to_host: HostId::new(2),
@@ -91,7 +91,7 @@ impl Host {
         }
         if self.pool != POOL {
             // The service opens an image at its first use, and sweeps it then.
-            self.client.execute(EngineRequest::Points { vps: VPS, pool: POOL.to_owned() }).await.unwrap();
+            self.client.execute(EngineRequest::Points { server: SERVER, pool: POOL.to_owned() }).await.unwrap();
         }
     }
 
@@ -103,15 +103,15 @@ impl Host {
 
     /// Makes the volume, with so many bytes of data, and returns them.
     pub(crate) fn create(&self, length: usize) -> Vec<u8> {
-        let (draft, data) = (self.store.draft(VPS, None, &CallContext::default()).unwrap(), noise(0, length));
+        let (draft, data) = (self.store.draft(SERVER, None, &CallContext::default()).unwrap(), noise(0, length));
         fs::write(draft.join("launch.json"), "small").unwrap();
         self.write(&draft, 0, &data);
-        self.store.finish(VPS).unwrap();
+        self.store.finish(SERVER).unwrap();
         data
     }
 
     pub(crate) fn volume(&self) -> PathBuf {
-        self.store.volume(VPS).unwrap().unwrap()
+        self.store.volume(SERVER).unwrap().unwrap()
     }
 
     /// Overwrites a part of the volume's data, takes a snapshot, and returns all data.
@@ -122,17 +122,17 @@ impl Host {
     }
 
     pub(crate) fn snapshot(&self, number: u16) {
-        self.store.snapshot(VPS, point(number), None, &CallContext::default()).unwrap();
+        self.store.snapshot(SERVER, point(number), None, &CallContext::default()).unwrap();
     }
 
-    pub(crate) fn restore(&self, vps: VpsId, number: u16) -> PathBuf {
-        self.store.draft(vps, Some((VPS, point(number))), &CallContext::default()).unwrap();
-        self.store.finish(vps).unwrap()
+    pub(crate) fn restore(&self, server: ServerId, number: u16) -> PathBuf {
+        self.store.draft(server, Some((SERVER, point(number))), &CallContext::default()).unwrap();
+        self.store.finish(server).unwrap()
     }
 
     pub(crate) fn points(&self) -> Vec<u16> {
         self.store
-            .snapshots(VPS)
+            .snapshots(SERVER)
             .unwrap()
             .iter()
             .map(|snapshot| u128::from_be_bytes(snapshot.point.get()) as u16)
@@ -146,7 +146,7 @@ impl Host {
     }
 
     pub(crate) async fn drop_point(&self, number: u16) {
-        let request = EngineRequest::DropSnapshot { vps: VPS, pool: POOL.to_owned(), point: point(number) };
+        let request = EngineRequest::DropSnapshot { server: SERVER, pool: POOL.to_owned(), point: point(number) };
         self.client.execute(request).await.unwrap();
     }
 

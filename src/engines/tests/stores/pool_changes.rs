@@ -6,7 +6,7 @@ use std::path::Path;
 use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, MIB, POOL, VPS, point};
+use crate::host::{Host, MIB, POOL, SERVER, point};
 use crate::machine::{isolated, isolated_with_zfs, sh};
 
 for_every_store!(a_pool_in_a_file_is_removed_only_when_it_holds_nothing);
@@ -73,17 +73,17 @@ async fn a_pool_in_a_file_is_removed_only_when_it_holds_nothing(kind: StoreKind)
     let (site, context) = (PoolSite::Loop(SIZE), CallContext::default());
     let pools = make("/mnt/service", kind, &site);
     let store = pools.get(POOL).unwrap();
-    store.draft(VPS, None, &context).and_then(|_| store.finish(VPS)).unwrap();
-    store.snapshot(VPS, point(1), None, &context).unwrap();
-    assert_stays(&pools, &format!("the disk of the server {VPS}"));
-    store.wipe(VPS).unwrap();
+    store.draft(SERVER, None, &context).and_then(|_| store.finish(SERVER)).unwrap();
+    store.snapshot(SERVER, point(1), None, &context).unwrap();
+    assert_stays(&pools, &format!("the disk of the server {SERVER}"));
+    store.wipe(SERVER).unwrap();
     assert_stays(&pools, &format!("the recovery point {}", point(1)));
-    store.drop_snapshot(VPS, point(1)).unwrap();
+    store.drop_snapshot(SERVER, point(1)).unwrap();
     sh("echo theirs >/mnt/service/pools/main/mount/notes");
     assert_stays(&pools, "mount/notes', which Palisade did not make");
     sh("rm /mnt/service/pools/main/mount/notes");
 
-    store.draft(VPS, None, &context).unwrap();
+    store.draft(SERVER, None, &context).unwrap();
     drop(store);
     for _ in 0..2 {
         pools.remove(POOL).unwrap();

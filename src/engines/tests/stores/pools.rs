@@ -6,7 +6,7 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, MIB, POOL, VPS};
+use crate::host::{Host, MIB, POOL, SERVER};
 use crate::machine::{isolated, isolated_with_zfs, sh};
 
 for_every_store!(a_pool_that_is_not_listed_is_never_erased);
@@ -100,7 +100,7 @@ async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
         sh(&format!("mv /mnt/away {folder}/pools/main"));
     }
     sh(&format!("cp /mnt/listed {folder}/pools.json"));
-    let (_, volume) = Pools::open(host.client.directory()).unwrap().find_volume(VPS).unwrap().unwrap();
+    let (_, volume) = Pools::open(host.client.directory()).unwrap().find_volume(SERVER).unwrap().unwrap();
     assert!(host.read(&volume) == data);
 }
 
@@ -135,12 +135,12 @@ fn a_wipe_does_not_reach_into_what_is_mounted_in_a_volume() {
         sh("cd /mnt/fs; btrfs subvolume create theirs; echo kept > theirs/file");
         for (name, kind) in [("a", StoreKind::Btrfs), ("b c", StoreKind::Qcow2)] {
             let host = Host::new(name, kind, &PoolSite::Loop(256 << 20));
-            let draft = host.store.draft(VPS, None, &CallContext::default()).unwrap().display().to_string();
+            let draft = host.store.draft(SERVER, None, &CallContext::default()).unwrap().display().to_string();
             let own = if kind == StoreKind::Btrfs { "btrfs subvolume create" } else { "mkdir" };
             sh(&format!("cd '{draft}'; {own} own; mkdir other; mount --bind /mnt/fs other"));
-            assert!(host.store.wipe(VPS).unwrap_err().detail.contains("/other; unmount it"));
+            assert!(host.store.wipe(SERVER).unwrap_err().detail.contains("/other; unmount it"));
             assert_eq!(sh(&format!("umount '{draft}/other'; cat /mnt/fs/theirs/file")), "kept");
-            host.store.wipe(VPS).unwrap();
+            host.store.wipe(SERVER).unwrap();
         }
     });
 }

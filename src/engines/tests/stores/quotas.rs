@@ -4,27 +4,27 @@ use std::fs;
 
 use log_format::event::StoreKind;
 
-use crate::host::{Host, MIB, VPS, shipment};
+use crate::host::{Host, MIB, SERVER, shipment};
 use crate::machine::{isolated, isolated_with_zfs, noise, sh};
 
 async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
     let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
     a.create(MIB);
-    let used = a.store.quotas(&[VPS]).unwrap()[0].used_bytes;
-    a.store.set_quota(VPS, used).unwrap();
-    assert_eq!(a.store.quotas(&[VPS]).unwrap()[0].limit_bytes, Some(used));
+    let used = a.store.quotas(&[SERVER]).unwrap()[0].used_bytes;
+    a.store.set_quota(SERVER, used).unwrap();
+    assert_eq!(a.store.quotas(&[SERVER]).unwrap()[0].limit_bytes, Some(used));
     if kind == StoreKind::Btrfs {
         fs::write(a.volume().join("more"), noise(1, MIB)).unwrap_err();
     }
     a.snapshot(1);
     a.ship(&b, &shipment(1, None)).await.unwrap();
 
-    b.restore(VPS, 1);
+    b.restore(SERVER, 1);
     let data = b.change(MIB, &noise(2, 4 * MIB), 2);
-    a.store.wipe(VPS).unwrap();
+    a.store.wipe(SERVER).unwrap();
     assert_eq!(b.ship(&a, &shipment(2, Some(1))).await.unwrap().fallback, None);
-    assert!(a.read(&a.restore(VPS, 2)) == data);
-    assert_eq!(a.store.quotas(&[VPS]).unwrap()[0].limit_bytes, None);
+    assert!(a.read(&a.restore(SERVER, 2)) == data);
+    assert_eq!(a.store.quotas(&[SERVER]).unwrap()[0].limit_bytes, None);
 }
 
 #[test]
@@ -43,9 +43,9 @@ fn a_full_volume_of_btrfs_with_a_subvolume_is_wiped() {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         a.create(MIB);
         sh(&format!("btrfs subvolume create {0}/own && sync -f {0}", a.volume().display()));
-        let used = a.store.quotas(&[VPS]).unwrap()[0].used_bytes;
-        a.store.set_quota(VPS, used).unwrap();
-        a.store.wipe(VPS).unwrap();
+        let used = a.store.quotas(&[SERVER]).unwrap()[0].used_bytes;
+        a.store.set_quota(SERVER, used).unwrap();
+        a.store.wipe(SERVER).unwrap();
         assert_eq!(sh(&format!("btrfs subvolume list {}", a.store.home().display())), "");
     });
 }

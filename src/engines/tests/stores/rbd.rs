@@ -10,7 +10,7 @@ use engines::stores::{CallContext, Pools};
 use log_format::event::{EngineKind, ProblemCode};
 use log_format::ids::Epoch;
 
-use crate::host::{POOL, VPS};
+use crate::host::{POOL, SERVER};
 use crate::machine::{isolated, sh};
 
 const START: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/ceph/start.sh");
@@ -32,7 +32,7 @@ fn join(pools: &Pools, pool: &str, user: &str) {
 /// The server is new in the first epoch.
 fn attachment(epoch: u8) -> Attachment {
     Attachment {
-        fence: Fence { vps: VPS, epoch: Epoch::new(epoch.into()) },
+        fence: Fence { server: SERVER, epoch: Epoch::new(epoch.into()) },
         pool: POOL.to_owned(),
         engine: EngineKind::Lxc,
         disk_bytes: 0,
@@ -46,11 +46,11 @@ pub(crate) fn make_image(pools: &Pools, host: &str) -> String {
     administer(&format!("ceph osd pool create {host} 1; rbd pool init {host}"));
     join(pools, host, "admin");
     pools.shared(POOL).unwrap().attach(&attachment(1), None).unwrap();
-    image_pool(POOL, VPS)
+    image_pool(POOL, SERVER)
 }
 
 fn file_in(pools: &Pools) -> PathBuf {
-    pools.get(&image_pool(POOL, VPS)).unwrap().volume(VPS).unwrap().unwrap().join("file")
+    pools.get(&image_pool(POOL, SERVER)).unwrap().volume(SERVER).unwrap().unwrap().join("file")
 }
 
 fn append(path: &Path, text: &str) -> io::Result<()> {
@@ -68,17 +68,17 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
             pools.shared(POOL).unwrap()
         });
         a.attach(&attachment(1), None).unwrap();
-        let device = sh(&format!("findmnt -no source /mnt/a/pools/{POOL}/{VPS}/mount"));
+        let device = sh(&format!("findmnt -no source /mnt/a/pools/{POOL}/{SERVER}/mount"));
         assert_eq!(device.starts_with("/dev/rbd"), Path::new("/sys/bus/rbd").exists(), "{device}");
-        let store = a.store(VPS).unwrap();
-        store.draft(VPS, None, &CallContext::default()).and_then(|_| store.finish(VPS)).unwrap();
+        let store = a.store(SERVER).unwrap();
+        store.draft(SERVER, None, &CallContext::default()).and_then(|_| store.finish(SERVER)).unwrap();
         let size = store.capacity().unwrap().total_bytes;
         drop(store);
         fs::write(file_in(&hosts[0]), "cached").unwrap();
 
-        a.detach(VPS).unwrap();
+        a.detach(SERVER).unwrap();
         b.attach(&Attachment { disk_bytes: 1 << 30, ..attachment(2) }, None).unwrap();
-        assert!(size < b.store(VPS).unwrap().capacity().unwrap().total_bytes);
+        assert!(size < b.store(SERVER).unwrap().capacity().unwrap().total_bytes);
         assert_eq!(administer("ceph osd blocklist ls"), "");
         let file = file_in(&hosts[1]);
         // A database writes a page past the cache, and then syncs only its log.
@@ -93,7 +93,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         assert!(fenced.len() == 1 && administer("ceph osd blocklist ls").contains(&fenced[0]), "{fenced:?}");
         append(&file, ", late").unwrap_err();
         assert_eq!(b.attach(&attachment(2), None).unwrap_err().code, ProblemCode::Fenced);
-        b.detach(VPS).unwrap();
+        b.detach(SERVER).unwrap();
         a.attach(&attachment(3), None).unwrap();
         assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced");
         assert!(fs::read_to_string(file_in(&hosts[0]).with_file_name("table")).unwrap().starts_with("new"));
@@ -102,13 +102,13 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         sh(&format!("sync -f {}", file_in(&hosts[0]).display()));
         b.attach(&attachment(4), None).unwrap();
         append(&file_in(&hosts[1]), ", elsewhere").unwrap();
-        b.detach(VPS).unwrap();
+        b.detach(SERVER).unwrap();
         a.fence(attachment(5).fence).unwrap();
         a.attach(&attachment(5), None).unwrap();
         assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced, elsewhere");
 
-        a.store(VPS).unwrap().wipe(VPS).unwrap();
-        a.remove_if_empty(VPS, true).unwrap();
+        a.store(SERVER).unwrap().wipe(SERVER).unwrap();
+        a.remove_if_empty(SERVER, true).unwrap();
         assert_eq!(administer("rbd ls pbx; rbd showmapped"), "");
     });
 }

@@ -2,7 +2,7 @@
 
 use engines::stores::Capacity;
 use engines::stores::shares::{Claim, Quota, changes, promised_bytes};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use proptest::prelude::*;
 
 const MIB: u64 = 1 << 20;
@@ -17,8 +17,8 @@ struct Pool {
 impl Pool {
     fn new(total_mib: u64, disks_mib: &[Option<u64>]) -> Self {
         let claim = |(number, disk): (u8, &Option<u64>)| {
-            let vps = VpsId::new([number; 16]);
-            let quota = Quota { vps, used_bytes: 0, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
+            let server = ServerId::new([number; 16]);
+            let quota = Quota { server, used_bytes: 0, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
             Claim { quota, disk_bytes: disk.map(|mib| mib * MIB) }
         };
         let claims = (0..).zip(disks_mib).map(claim).collect();
@@ -41,8 +41,8 @@ impl Pool {
         let capacity = self.capacity();
         let shown = Capacity { free_bytes: capacity.free_bytes + self.cached_bytes, ..capacity };
         let changed = changes(shown, &self.claims);
-        for (vps, bytes) in &changed {
-            self.claims[usize::from(vps.get()[0])].quota.limit_bytes = Some(*bytes);
+        for (server, bytes) in &changed {
+            self.claims[usize::from(server.get()[0])].quota.limit_bytes = Some(*bytes);
         }
         changed.len()
     }

@@ -5,7 +5,7 @@ use engines::streams;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::Epoch;
 
-use crate::host::{Host, MIB, VPS, connection, point, shipment};
+use crate::host::{Host, MIB, SERVER, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
 
 for_every_store_and_ceph!(copies_are_full_then_incremental, snapshots_go_back_incrementally_after_a_takeover);
@@ -23,7 +23,7 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
     let step = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
     assert_eq!((step.base, step.fallback), (Some(point(1)), None));
     assert!(step.rate.bytes < MIB as u64 / 2, "{:?}", step.rate);
-    assert_eq!(a.store.snapshots(VPS), b.store.snapshots(VPS));
+    assert_eq!(a.store.snapshots(SERVER), b.store.snapshots(SERVER));
     b.assert_holds(2, &second);
 
     // The target loses the expected base, and then every base.
@@ -54,8 +54,8 @@ async fn snapshots_go_back_incrementally_after_a_takeover(kind: StoreKind) {
     a.ship(&b, &shipment(2, Some(1))).await.unwrap();
     // Each takes over from the other, the first from an older snapshot and while the volume exists.
     for (owner, other, from, next) in [(&b, &a, 1, 3), (&a, &b, 3, 4)] {
-        owner.store.wipe(VPS).unwrap();
-        owner.restore(VPS, from);
+        owner.store.wipe(SERVER).unwrap();
+        owner.restore(SERVER, from);
         let data = owner.change(MIB, &noise(next.into(), 4_096), next);
         let back = owner.ship(other, &shipment(next, Some(from))).await.unwrap();
         assert!(back.base == Some(point(from)) && back.rate.bytes < MIB as u64 / 2, "{back:?}");
@@ -67,7 +67,7 @@ async fn snapshots_go_back_incrementally_after_a_takeover(kind: StoreKind) {
             host.drop_point(number).await;
         }
         assert!(host.read(&host.volume()) == data);
-        host.store.wipe(VPS).unwrap();
+        host.store.wipe(SERVER).unwrap();
         host.assert_holds(2, &abandoned);
         host.drop_point(2).await;
         assert_eq!(host.contents(), "");
@@ -107,7 +107,7 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
 
         for (host, epoch) in [(&b, 2), (&a, 3)] {
             host.client
-                .execute(EngineRequest::Stop(Fence { vps: VPS, epoch: Epoch::new(epoch) }, 0))
+                .execute(EngineRequest::Stop(Fence { server: SERVER, epoch: Epoch::new(epoch) }, 0))
                 .await
                 .unwrap();
             refused(&b, good(), ProblemCode::Fenced, &format!("(epoch 1 < {epoch})")).await;

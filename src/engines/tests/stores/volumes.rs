@@ -2,28 +2,28 @@
 
 use engines::stores::{CallContext, DISK, Pools};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
-use crate::host::{Host, MIB, VPS, point};
+use crate::host::{Host, MIB, SERVER, point};
 use crate::machine::{isolated, noise, sh};
 
-const CLONE: VpsId = VpsId::new([0xc1; 16]);
+const CLONE: ServerId = ServerId::new([0xc1; 16]);
 
 for_every_store_and_ceph!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
 
 async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     let (host, work) = (Host::new("a", kind, &PoolSite::Loop(256 << 20)), CallContext::default());
-    let draft = host.store.draft(VPS, None, &work).unwrap();
+    let draft = host.store.draft(SERVER, None, &work).unwrap();
     std::fs::write(draft.join("half"), "made").unwrap();
-    assert_eq!(host.store.volume(VPS), Ok(None));
-    assert_eq!(host.store.snapshot(VPS, point(1), None, &work).unwrap_err().code, ProblemCode::Missing);
+    assert_eq!(host.store.volume(SERVER), Ok(None));
+    assert_eq!(host.store.snapshot(SERVER, point(1), None, &work).unwrap_err().code, ProblemCode::Missing);
     let data = host.create(MIB);
     assert!(!host.volume().join("half").exists());
-    assert_eq!(host.store.finish(VPS), Ok(host.volume()));
-    assert_eq!(host.store.draft(VPS, None, &work).unwrap_err().code, ProblemCode::Invalid);
-    assert_eq!(host.store.draft(CLONE, Some((VPS, point(9))), &work).unwrap_err().code, ProblemCode::Missing);
+    assert_eq!(host.store.finish(SERVER), Ok(host.volume()));
+    assert_eq!(host.store.draft(SERVER, None, &work).unwrap_err().code, ProblemCode::Invalid);
+    assert_eq!(host.store.draft(CLONE, Some((SERVER, point(9))), &work).unwrap_err().code, ProblemCode::Missing);
 
-    let size = host.store.size(VPS, &work).unwrap();
+    let size = host.store.size(SERVER, &work).unwrap();
     assert!((MIB as u64..2 * MIB as u64).contains(&size.referenced_bytes.unwrap()), "{size:?}");
     assert!(
         MIB as u64 <= size.provisioned_bytes && size.exclusive_bytes == size.referenced_bytes,
@@ -38,15 +38,15 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     }
     let pools = Pools::open(host.client.directory()).unwrap();
     if kind != StoreKind::Rbd {
-        assert_eq!(pools.find_volume(VPS).unwrap().unwrap().1, host.volume());
+        assert_eq!(pools.find_volume(SERVER).unwrap().unwrap().1, host.volume());
         let space = pools.space().remove(0);
         assert!(
             0 < space.free_bytes && space.free_bytes < space.total_bytes && space.total_bytes <= 256 << 20
         );
     }
     let store = pools.get(&host.pool).unwrap();
-    assert!(host.read(&store.volume(VPS).unwrap().unwrap()) == data);
-    store.wipe(VPS).and(store.wipe(VPS)).unwrap();
+    assert!(host.read(&store.volume(SERVER).unwrap().unwrap()) == data);
+    store.wipe(SERVER).and(store.wipe(SERVER)).unwrap();
     assert_eq!(host.contents(), "");
 }
 
@@ -57,19 +57,19 @@ async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
         let data =
             [0, 1, 2].map(|step| host.change(step * 4_096, &noise(first.into(), 4_096), first + step as u16));
         host.snapshot(first);
-        host.store.wipe(VPS).unwrap();
+        host.store.wipe(SERVER).unwrap();
         assert_eq!(host.points(), [first, first + 1, first + 2]);
-        let (clone, volume) = (host.restore(CLONE, first), host.restore(VPS, first + 1));
+        let (clone, volume) = (host.restore(CLONE, first), host.restore(SERVER, first + 1));
         for step in order {
             host.assert_holds(first + step, &data[usize::from(step)]);
             for _ in 0..2 {
-                host.store.drop_snapshot(VPS, point(first + step)).unwrap();
+                host.store.drop_snapshot(SERVER, point(first + step)).unwrap();
             }
         }
         assert!(host.points().is_empty() && host.read(&volume) == data[1]);
         if first == 4 {
-            host.store.wipe(VPS).unwrap();
-            assert!(!host.contents().contains(&VPS.to_string()), "{}", host.contents());
+            host.store.wipe(SERVER).unwrap();
+            assert!(!host.contents().contains(&SERVER.to_string()), "{}", host.contents());
         }
         assert!(host.read(&clone) == data[0]);
         host.store.wipe(CLONE).unwrap();
@@ -89,10 +89,10 @@ fn the_disk_of_a_running_machine_comes_from_its_engine() {
             sh(&format!("qemu-img convert -O raw /mnt/instant {}", order.target.display()));
             Ok(engines::stores::Copied::Whole(None))
         };
-        host.store.snapshot(VPS, point(1), Some(&mut copy), &work).unwrap();
+        host.store.snapshot(SERVER, point(1), Some(&mut copy), &work).unwrap();
         host.assert_holds(1, &data);
         work.cancel();
-        assert!(host.store.snapshot(VPS, point(2), Some(&mut copy), &work).is_err());
+        assert!(host.store.snapshot(SERVER, point(2), Some(&mut copy), &work).is_err());
         assert!(!host.contents().contains(&point(2).to_string()));
     });
 }

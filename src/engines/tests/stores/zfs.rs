@@ -6,7 +6,7 @@ use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, StoreKind};
 use log_format::ids::ImageId;
 
-use crate::host::{Host, MIB, POOL, VPS, point, shipment};
+use crate::host::{Host, MIB, POOL, SERVER, point, shipment};
 use crate::machine::{isolated_with_openzfs, isolated_with_zfs, noise, sh};
 
 /// The dataset of a host's pool.
@@ -23,7 +23,7 @@ fn named(host: &Host, label: impl std::fmt::Display) -> String {
 fn used_mib(host: &Host) -> usize {
     // A snapshot waits for a commit, and so for the figures.
     let root = root_of(host);
-    let script = format!("zfs snapshot {root}@s; zfs destroy {root}@s; zfs get -Hpo value used {root}/{VPS}");
+    let script = format!("zfs snapshot {root}@s; zfs destroy {root}@s; zfs get -Hpo value used {root}/{SERVER}");
     sh(&script).parse::<usize>().unwrap() / MIB
 }
 
@@ -74,14 +74,14 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
         a.write(&a.volume(), 0, b"later");
         // Its label only looks like that of a dropped point.
         sh(&format!("zfs snapshot $(findmnt -no source {})@gone-fishing", a.volume().display()));
-        a.store.wipe(VPS).unwrap();
-        b.restore(VPS, 1);
+        a.store.wipe(SERVER).unwrap();
+        b.restore(SERVER, 1);
         let data = b.change(0, b"moved", 2);
         assert_eq!(b.ship(&a, &shipment(2, Some(1))).await.unwrap().base, Some(point(1)));
         a.assert_holds(2, &data);
         a.drop_point(1).await;
         a.drop_point(2).await;
-        let (theirs, copy) = (named(&a, "gone-fishing"), format!("{}/{VPS}/restored", root_of(&a)));
+        let (theirs, copy) = (named(&a, "gone-fishing"), format!("{}/{SERVER}/restored", root_of(&a)));
         let read =
             format!("zfs clone -o mountpoint=/mnt/restored {theirs} {copy}; head -c 5 /mnt/restored/data");
         assert_eq!(sh(&read), "later");
@@ -101,10 +101,10 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
             "zfs hold backup {held}; zfs clone -o mountpoint=none {} {clone}",
             named(&host, point(2))
         ));
-        (1..=4).for_each(|number| host.store.drop_snapshot(VPS, point(number)).unwrap());
+        (1..=4).for_each(|number| host.store.drop_snapshot(SERVER, point(number)).unwrap());
         assert_eq!((host.points(), named(&host, ".*").lines().count()), (vec![], 2), "{}", host.contents());
         sh(&format!("zfs release backup {held}; zfs destroy {clone}"));
-        host.store.wipe(VPS).unwrap();
+        host.store.wipe(SERVER).unwrap();
         assert_eq!(host.contents(), "");
     });
 }
@@ -137,8 +137,8 @@ fn openzfs_bookmarks_outlive_points_and_the_volume() {
         sh(&format!(
             "zfs snapshot {line}@sync; zfs bookmark {line}@sync {line}#sync; zfs destroy {line}@sync"
         ));
-        host.store.wipe(VPS).unwrap();
-        host.store.drop_snapshot(VPS, point(1)).unwrap();
+        host.store.wipe(SERVER).unwrap();
+        host.store.drop_snapshot(SERVER, point(1)).unwrap();
         assert_eq!((sh("zfs list -H -t bookmark -o name"), used_mib(&host)), (format!("{line}#sync"), 0));
         sh(&format!("zfs destroy {line}#sync"));
         host.store.sweep().unwrap();
@@ -202,7 +202,7 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
         let (zpool, volume) = (sh("zpool list -Ho name"), host.volume());
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
         let _fails_once_the_zpool_is_suspended = std::fs::write(volume.join("more"), noise(1, 4 * MIB));
-        let problem = host.store.snapshot(VPS, point(1), None, &CallContext::default()).unwrap_err();
+        let problem = host.store.snapshot(SERVER, point(1), None, &CallContext::default()).unwrap_err();
         let room = host.store.capacity().unwrap_err();
         sh(&format!("mount -o remount,size=1G /mnt; zpool clear {zpool}"));
         let advice = format!("run `zpool clear {zpool}`");
@@ -226,8 +226,8 @@ fn a_clone_of_an_image_is_copied_without_taking_the_image_away() {
         a.write(&draft, 0, &noise(1, MIB));
         a.store.finish(image).and_then(|_| a.store.snapshot(image, image_point, None, &context)).unwrap();
         a.store.wipe(image).unwrap();
-        a.store.draft_from_image(VPS, (image, image_point), &context).unwrap();
-        a.store.finish_from_image(VPS).unwrap();
+        a.store.draft_from_image(SERVER, (image, image_point), &context).unwrap();
+        a.store.finish_from_image(SERVER).unwrap();
         a.snapshot(1);
         a.ship(&b, &shipment(1, None)).await.unwrap();
         assert_eq!(a.store.snapshots(image).unwrap().len(), 1);

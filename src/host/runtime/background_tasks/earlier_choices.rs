@@ -58,7 +58,7 @@ fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
     let log = StoredLog::applied(&StdDisk, &host.data, &history, host.identity.cluster, applied)?;
     let mut made = BTreeSet::new();
     log.each_of_kinds(
-        |kind| matches!(kind, Kind::SettingsChanged | Kind::VpsChanged),
+        |kind| matches!(kind, Kind::SettingsChanged | Kind::ServerChanged),
         |_, envelope| {
             made.extend(envelope.events.iter().filter_map(|recorded| Choice::made_by(&recorded.event)));
         },

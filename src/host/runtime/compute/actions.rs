@@ -10,8 +10,8 @@ use engine_protocol::{
 };
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step, TestCallOccasion};
-use log_format::ids::VpsId;
-use projections::decide::{Report, Vps};
+use log_format::ids::ServerId;
+use projections::decide::{Report, Server};
 use projections::plan::resets;
 use projections::plan::servers::{Action, ActionKey, PlannedAction};
 use tokio::time::sleep;
@@ -36,9 +36,9 @@ const IDLE_COUNTS: u32 = 10;
 
 /// Runs an action, and submits the report that it returns, unless the reconciler does.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
-    if let (ActionKey::Power(vps), true) = (&planned.name, planned.is_restart)
+    if let (ActionKey::Power(server), true) = (&planned.name, planned.is_restart)
         && engines::since_boot() < engines.started + BOOT_LASTS
-        && engines.runs_elsewhere(*vps).await
+        && engines.runs_elsewhere(*server).await
     {
         return None;
     }
@@ -71,8 +71,8 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report(send_engine_request(engines, planned, engine_request.clone(), None).await)
         }
         Action::Both(first, second) => planned.report(send_both(engines, planned, first, second).await),
-        Action::Probed(vps, probe, snapshot) => {
-            let reply = engines.check_health(*vps, probe.clone()).await;
+        Action::Probed(server, probe, snapshot) => {
+            let reply = engines.check_health(*server, probe.clone()).await;
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
             planned.report(taken.map(|_| EngineResponse::of_health_check(reply)))
         }
@@ -80,8 +80,8 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
         Action::Migrate(machine) => planned
             .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
-        Action::AwaitIdle(vps) => {
-            await_gap(engines, planned, *vps).await;
+        Action::AwaitIdle(server) => {
+            await_gap(engines, planned, *server).await;
             planned.report_step(Ok(Output::Done))
         }
         Action::RunCommand(job) => planned.report_step(engines.run_command(*job).await),
@@ -142,23 +142,23 @@ fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progre
 }
 
 /// The test call of an update comes before its last wait, since a phone may begin a call meanwhile.
-async fn await_gap(engines: &EngineHost, planned: &PlannedAction, vps: VpsId) {
+async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: ServerId) {
     let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name else {
-        return await_idle(engines, vps).await;
+        return await_idle(engines, server).await;
     };
     engines.call_for_update(job, TestCallOccasion::BeforeUpdate).await;
-    await_idle(engines, vps).await;
+    await_idle(engines, server).await;
     engines.allow_command(job);
 }
 
 /// Waits until a server has had no call for a second. The job's deadline aborts the wait.
-async fn await_idle(engines: &EngineHost, vps: VpsId) {
+async fn await_idle(engines: &EngineHost, server: ServerId) {
     let mut idle_counts = 0;
     while idle_counts < IDLE_COUNTS {
         let is_idle = match engines.sensors.get() {
             Some(sensors) => {
-                let calls = calls_of(engines, sensors, vps);
-                sensors.gaps.is_idle(&engines.client, vps, calls).await
+                let calls = calls_of(engines, sensors, server);
+                sensors.gaps.is_idle(&engines.client, server, calls).await
             }
             None => false,
         };
@@ -167,12 +167,12 @@ async fn await_idle(engines: &EngineHost, vps: VpsId) {
     }
 }
 
-fn calls_of(engines: &EngineHost, sensors: &SensorState, id: VpsId) -> Calls {
+fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls {
     let (addresses, is_telephone_system) = {
         let compute = &engines.host.views().compute;
-        let Some(vps) = compute.vps(id) else { return Calls::None };
-        let addresses: Vec<IpAddr> = vps.profile.addresses().map(|own| own.address).collect();
-        (addresses, compute.required_check(vps).is_some())
+        let Some(server) = compute.server(id) else { return Calls::None };
+        let addresses: Vec<IpAddr> = server.profile.addresses().map(|own| own.address).collect();
+        (addresses, compute.required_check(server).is_some())
     };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
     match (summary.calls, summary.served) {
@@ -228,15 +228,15 @@ async fn send_engine_request(
     add_secrets(engines, planned, &mut engine_request, secret).await?;
     if planned.uses_volume_of().is_some() {
         notice_older_disk(engines, planned).await?;
-    } else if let Some(vps) = engine_request.snapshot_owner() {
+    } else if let Some(server) = engine_request.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
-        drop(engines.report_lost_snapshots(vps).await);
+        drop(engines.report_lost_snapshots(server).await);
     }
     if let (EngineRequest::Start(fence, _), true) =
         (&engine_request, planned.is_restart && engines.host.leader().is_some())
     {
-        let (vps, generation) = (fence.vps, planned.generation);
-        drop(engines.report(Report::Condition { vps, generation, condition: Condition::Stopped(None) }).await);
+        let (server, generation) = (fence.server, planned.generation);
+        drop(engines.report(Report::Condition { server, generation, condition: Condition::Stopped(None) }).await);
     }
     hide_resets(engines, planned, &engine_request).await;
     let report = |progress| note_progress(engines, planned, progress);
@@ -247,7 +247,7 @@ async fn send_engine_request(
     {
         let place = PoolRef { host: engines.local_host_id(), pool: pool.clone() };
         let is_shared = engines.host.views().compute.is_shared(&place);
-        let pool = if is_shared { image_pool(pool, fence.vps) } else { place.pool };
+        let pool = if is_shared { image_pool(pool, fence.server) } else { place.pool };
         engines.fetch_image(*image, &pool, report).await?;
         answer = engines.client.execute_with_progress(engine_request, report).await;
     }
@@ -303,25 +303,25 @@ async fn send_both(
 /// Tells the cluster of lost snapshots before a volume is used. No copy is made until it has heard
 /// of them, since that could displace newer data. A start displaces nothing, so it goes on.
 async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
-    let Some(vps) = planned.uses_volume_of() else { return Ok(()) };
+    let Some(server) = planned.uses_volume_of() else { return Ok(()) };
     if !planned.is_start {
-        return engines.report_lost_snapshots(vps).await;
+        return engines.report_lost_snapshots(server).await;
     }
     // An image in a shared pool is attached only by the start.
     let is_local = {
         let compute = &engines.host.views().compute;
-        compute.vps(vps).is_some_and(|vps| !compute.is_shared(&vps.place))
+        compute.server(server).is_some_and(|server| !compute.is_shared(&server.place))
     };
     if is_local && engines.host.leader().is_some() {
-        drop(tokio::time::timeout(LONGEST_CHECK_BEFORE_START, engines.report_lost_snapshots(vps)).await);
+        drop(tokio::time::timeout(LONGEST_CHECK_BEFORE_START, engines.report_lost_snapshots(server)).await);
     }
     Ok(())
 }
 
 /// Without it, phones on TCP only come back later, so the start or the stop goes on.
 async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_request: &EngineRequest) {
-    let ports = |vps: &Vps| {
-        let addresses = Vec::from_iter(vps.profile.addresses().map(|own| own.address));
+    let ports = |server: &Server| {
+        let addresses = Vec::from_iter(server.profile.addresses().map(|own| own.address));
         engines.sensors.get().map(|sensors| sensors.connected_ports(&addresses)).unwrap_or_default()
     };
     let request = resets::before(&engines.host.views().compute, (planned, engine_request), ports);
@@ -335,10 +335,10 @@ async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_reque
 /// Whether the log already records this problem for the server. This avoids a warning at every
 /// retry, such as while a server waits for its bridge.
 fn is_problem_already_recorded(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
-    let ActionKey::Power(vps) = planned.name else { return false };
+    let ActionKey::Power(server) = planned.name else { return false };
     let views = engines.host.views();
     views
         .compute
-        .vps(vps)
-        .is_some_and(|vps| matches!(&vps.condition.0, Condition::Failed(known) if known == problem))
+        .server(server)
+        .is_some_and(|server| matches!(&server.condition.0, Condition::Failed(known) if known == problem))
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::{AloneRequest, EngineRequest, EngineResponse, Startable};
 use futures_util::future::join_all;
 use log_format::event::ProblemCode;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::plan::alone;
 
 use super::host::EngineHost;
@@ -21,7 +21,7 @@ const HEARD_WITHIN: Duration = Duration::from_secs(5);
 const MAX_CHANGED: usize = 256;
 
 /// The revision of a state, and the list that was made from it.
-type List = (u64, BTreeMap<VpsId, Startable>);
+type List = (u64, BTreeMap<ServerId, Startable>);
 
 pub(crate) struct AloneTask {
     engines: Arc<EngineHost>,
@@ -52,21 +52,21 @@ impl AloneTask {
         let compute = &self.engines.host.views().compute;
         compute.host(this)?;
         let is_settled = |own: &&Startable| alone::report(compute, this, own).is_none();
-        let settled = self.borrowed.iter().filter(is_settled).map(|own| own.fence.vps).collect();
+        let settled = self.borrowed.iter().filter(is_settled).map(|own| own.fence.server).collect();
         if self.sent.as_ref().is_some_and(|(revision, _)| *revision == compute.revision()) {
             return Some((AloneRequest::Prepare { changed: Vec::new(), all: None, heard, settled }, None));
         }
         let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
         let wanted = if is_removed { Vec::new() } else { alone::startable(compute, this) };
-        let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.fence.vps);
-        let all = Some(wanted.iter().map(|own| own.fence.vps).collect());
+        let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.fence.server);
+        let all = Some(wanted.iter().map(|own| own.fence.server).collect());
         let (mut kept, mut changed): (Vec<_>, Vec<_>) =
             wanted.into_iter().partition(|own| known(own) == Some(own));
         // The rest follows in the next round, since no state has this revision.
         let revision = if changed.len() <= MAX_CHANGED { compute.revision() } else { u64::MAX };
         changed.truncate(MAX_CHANGED);
         kept.extend(changed.iter().cloned());
-        let list = kept.into_iter().map(|own| (own.fence.vps, own)).collect();
+        let list = kept.into_iter().map(|own| (own.fence.server, own)).collect();
         Some((AloneRequest::Prepare { changed, all, heard, settled }, Some((revision, list))))
     }
 

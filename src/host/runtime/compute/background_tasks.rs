@@ -107,7 +107,7 @@ impl BackgroundTask for LeaseTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let this = self.0.local_host_id();
         let problem = self.0.reconcile(|reconciler, at, _| {
-            let has_servers = at.compute.servers().any(|vps| vps.place.host == this);
+            let has_servers = at.compute.servers().any(|server| server.place.host == this);
             reconciler.leases.last_outcome().filter(|_| has_servers)?.clone().err()
         });
         let next = Next::After(LEASE_POLL_INTERVAL);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engines::{Interface, Uplink, inspect_bridge};
-use log_format::event::{BridgeState, VpsNetwork};
+use log_format::event::{BridgeState, ServerNetwork};
 use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
@@ -37,7 +37,7 @@ impl EngineHost {
     /// Checks this host's bridges and their uplinks, and reports what the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
         let mut had_uplink = self.reporting_bridges.lock().await;
-        let networks: Vec<VpsNetwork> = self.host.views().compute.networks().cloned().collect();
+        let networks: Vec<ServerNetwork> = self.host.views().compute.networks().cloned().collect();
         let is_witness = self.host.views().hosts.is_witness(self.local_host_id());
         if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
@@ -77,7 +77,7 @@ impl EngineHost {
     }
 }
 
-fn with_bridge_state(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState, Option<Uplink>), String> {
+fn with_bridge_state(network: ServerNetwork) -> Result<(ServerNetwork, BridgeState, Option<Uplink>), String> {
     let view = inspect_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use log_format::event::CertificateIssued;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use tokio::time::timeout;
 
 use super::host::EngineHost;
@@ -30,9 +30,9 @@ fn one_line(error: &str) -> String {
     Vec::from_iter(error.split_whitespace()).join(" ").chars().take(MAX_ERROR_CHARACTERS).collect()
 }
 
-fn script(vps: VpsId, text: &str) -> SessionRequest {
+fn script(server: ServerId, text: &str) -> SessionRequest {
     SessionRequest::Exec(
-        vps,
+        server,
         Exec { command: ["/bin/sh", "-c", text].map(str::to_owned).into(), ..Exec::default() },
     )
 }

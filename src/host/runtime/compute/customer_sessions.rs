@@ -3,7 +3,7 @@
 
 use api::{OwnerSlot, OwnerSlots};
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 /// The most sessions in all servers of customers. One partition gets half of what others leave.
 const MAX_IN_ALL_SERVERS: usize = 56;
@@ -13,25 +13,25 @@ const MAX_PER_SERVER: usize = 14;
 /// The open commands, shells, logs and copies in customers' servers.
 #[derive(Default)]
 pub(super) struct CustomerSessions {
-    by_server: OwnerSlots<VpsId>,
+    by_server: OwnerSlots<ServerId>,
     by_partition: OwnerSlots<String>,
 }
 
 /// Keeps a session counted until it is dropped.
 pub(super) struct SessionPermit {
-    _of_server: OwnerSlot<VpsId>,
+    _of_server: OwnerSlot<ServerId>,
     _of_partition: OwnerSlot<String>,
 }
 
 impl CustomerSessions {
-    pub(super) fn admit(&self, vps: VpsId, partition: String) -> Result<SessionPermit, Problem> {
+    pub(super) fn admit(&self, server: ServerId, partition: String) -> Result<SessionPermit, Problem> {
         let too_many = |place: &str| {
             let detail = format!(
                 "too many commands, shells, logs and copies are open in {place}; end one and try again"
             );
             Problem::new(ProblemCode::EngineFailed, detail)
         };
-        let _of_server = self.by_server.take(vps, MAX_PER_SERVER).ok_or_else(|| too_many("this server"))?;
+        let _of_server = self.by_server.take(server, MAX_PER_SERVER).ok_or_else(|| too_many("this server"))?;
         let share = self.by_partition.take_share(&[partition], usize::MAX, MAX_IN_ALL_SERVERS);
         Ok(SessionPermit {
             _of_server,
@@ -49,7 +49,7 @@ mod tests {
         let (sessions, mut held) = (CustomerSessions::default(), Vec::new());
         let mut fill = |server: u8, partition: &str| {
             let before = held.len();
-            let admit = || sessions.admit(VpsId::new([server; 16]), partition.to_owned()).ok();
+            let admit = || sessions.admit(ServerId::new([server; 16]), partition.to_owned()).ok();
             held.extend(std::iter::from_fn(admit));
             held.len() - before
         };

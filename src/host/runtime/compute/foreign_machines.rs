@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use engine_protocol::{AddressProbe, EngineRequest, EngineResponse};
-use log_format::event::{Mac, Problem, ProblemCode, VpsNetwork};
+use log_format::event::{Mac, Problem, ProblemCode, ServerNetwork};
 
 use super::host::EngineHost;
 
@@ -33,7 +33,7 @@ impl EngineHost {
 
     async fn probe(
         &self,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         addresses: Vec<IpAddr>,
     ) -> Result<Vec<(IpAddr, Mac)>, Problem> {
         let vlan = self.host.views().compute.policy_of(network).vlan;

@@ -22,7 +22,7 @@ use futures_util::future::BoxFuture;
 use log_format::event::{
     HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall, Transfer,
 };
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use projections::decide::{
     Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report,
 };
@@ -60,7 +60,7 @@ const MAX_INCOMING_TRANSFERS: usize = 16;
 pub(super) enum PeerEngineRequest {
     Progress,
     Space,
-    Usage(VpsId),
+    Usage(ServerId),
     #[serde(rename = "Survey")]
     Capabilities,
     Measure(HostId),
@@ -68,15 +68,15 @@ pub(super) enum PeerEngineRequest {
     #[serde(rename = "Holdings")]
     StoredServers(String),
     /// Asks for a promise to take none of these servers over for so many seconds.
-    Promise(u32, Vec<VpsId>),
+    Promise(u32, Vec<ServerId>),
     Borrowed,
     /// Asks which of these addresses of a network are those of machines outside the cluster.
     #[serde(rename = "Strangers")]
     ForeignMachines(String, Vec<IpAddr>),
     /// Asks who has reached the ports of a server.
-    Visits(VpsId),
+    Visits(ServerId),
     /// Asks for a test call to a server.
-    TestCall(VpsId),
+    TestCall(ServerId),
 }
 
 /// This host's client for its engine service. It also transfers snapshots.
@@ -167,9 +167,9 @@ impl EngineHost {
     }
 
     /// Puts the question of a check to one of this host's servers.
-    pub(super) async fn check_health(&self, vps: VpsId, probe: Option<HealthProbe>) -> HealthCheckResult {
+    pub(super) async fn check_health(&self, server: ServerId, probe: Option<HealthProbe>) -> HealthCheckResult {
         let Some(probe) = probe else { return HealthCheckResult::Unknown };
-        match self.query(EngineRequest::CheckHealth(vec![HealthCheck { vps, probe }])).await {
+        match self.query(EngineRequest::CheckHealth(vec![HealthCheck { server, probe }])).await {
             Ok(EngineResponse::HealthCheckResults(replies)) => replies.first().map_or(HealthCheckResult::Unknown, |(_, own)| *own),
             Ok(_) | Err(_) => HealthCheckResult::Unknown,
         }
@@ -282,10 +282,10 @@ impl EngineHost {
                 host.confirm().await.ok_or_else(unconfirmed)?;
                 // Report lost snapshots first, or the new recovery point could displace the only
                 // intact one.
-                engines.report_lost_snapshots(offered.fence.vps).await?;
+                engines.report_lost_snapshots(offered.fence.server).await?;
                 let views = host.views();
                 let wanted =
-                    servers::expected_transfer(&views.compute, from, (offered.job, offered.fence.vps));
+                    servers::expected_transfer(&views.compute, from, (offered.job, offered.fence.server));
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
                 let wanted =
@@ -347,16 +347,16 @@ impl EngineHost {
             PeerEngineRequest::Space => {
                 serde_json::to_vec(&self.query(EngineRequest::Space).await.map_err(|problem| problem.detail)?)
             }
-            PeerEngineRequest::Usage(vps) => serde_json::to_vec(
-                &self.query(EngineRequest::Inspect(vps)).await.map_err(|problem| problem.detail)?,
+            PeerEngineRequest::Usage(server) => serde_json::to_vec(
+                &self.query(EngineRequest::Inspect(server)).await.map_err(|problem| problem.detail)?,
             ),
-            PeerEngineRequest::Visits(vps) => serde_json::to_vec(
-                &self.query(EngineRequest::Visits(vps)).await.map_err(|problem| problem.detail)?,
+            PeerEngineRequest::Visits(server) => serde_json::to_vec(
+                &self.query(EngineRequest::Visits(server)).await.map_err(|problem| problem.detail)?,
             ),
-            PeerEngineRequest::TestCall(vps) => {
+            PeerEngineRequest::TestCall(server) => {
                 // The host that asks may have changed the account a moment ago.
                 self.host.confirm().await;
-                serde_json::to_vec(&self.call_echo(vps).await)
+                serde_json::to_vec(&self.call_echo(server).await)
             }
             PeerEngineRequest::Capabilities => serde_json::to_vec(&self.refresh_capabilities().await?),
             PeerEngineRequest::Bridges => {
@@ -445,25 +445,25 @@ impl Engines for EngineHost {
             .boxed()
     }
 
-    fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>> {
-        let answer = self.fetch_live_data(host, PeerEngineRequest::Usage(vps));
+    fn usage(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<Usage>> {
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Usage(server));
         answer
             .map(|answer| if let Some(EngineResponse::Usage(usage)) = answer { Some(usage) } else { None })
             .boxed()
     }
 
-    fn port_visits(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<PortVisits>> {
-        let answer = self.fetch_live_data(host, PeerEngineRequest::Visits(vps));
+    fn port_visits(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<PortVisits>> {
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Visits(server));
         answer
             .map(|answer| if let Some(EngineResponse::Visits(visits)) = answer { visits } else { None })
             .boxed()
     }
 
-    fn test_call(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Result<TestCall, Problem>> {
+    fn test_call(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>> {
         let lost = move |why| {
             Err(Problem::new(ProblemCode::TargetUnreachable, format!("host {}: {why}", self.host_name(host))))
         };
-        let answer = self.request_from_host(host, PeerEngineRequest::TestCall(vps));
+        let answer = self.request_from_host(host, PeerEngineRequest::TestCall(server));
         answer.map(move |answer| answer.unwrap_or_else(lost)).boxed()
     }
 

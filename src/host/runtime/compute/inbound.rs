@@ -13,7 +13,7 @@ impl EngineHost {
     pub(super) fn inbound(&self, servers: &[Reach]) -> Inbound {
         let now = self.host.clocks.now().wall;
         let views = self.host.views();
-        let servers = Vec::from_iter(servers.iter().filter_map(|reach| views.compute.vps(reach.vps)));
+        let servers = Vec::from_iter(servers.iter().filter_map(|reach| views.compute.server(reach.server)));
         let sip_ports = [views.settings.current().sip_ports.as_slice(), &self.own_sip_ports].concat();
         inbound(&servers, sip_ports, views.known_sources.pairs(now), |addresses| self.seen_phones(addresses, now))
     }

@@ -10,7 +10,7 @@ use config::FurtherAddresses;
 use consensus::rt::transport::is_routable;
 use engine_protocol::{EngineRequest, EngineResponse, FilterReport, Guard, Isolation};
 use log_format::event::{Filtered, PacketsFiltered, PublicAddressesFound};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::decide::{Compute, HostState, Report};
 use projections::plan::guard::guard;
 use projections::plan::isolation::{ClusterPorts, isolation};
@@ -28,7 +28,7 @@ pub(crate) struct IsolationTask {
     /// When to list the machine's addresses again, by the monotonic clock.
     next_listing: Duration,
     /// What this host has dropped from the servers of others, and has written into its log.
-    reported: BTreeSet<(VpsId, Filtered)>,
+    reported: BTreeSet<(ServerId, Filtered)>,
 }
 
 impl BackgroundTask for IsolationTask {
@@ -133,13 +133,13 @@ impl IsolationTask {
         let compute = &host.views().compute;
         let mut dropped = BTreeSet::new();
         for report in found {
-            let foreign = compute.vps(report.vps).filter(|vps| vps.place.host != host.identity.host);
-            let Some(vps) = foreign else { continue };
+            let foreign = compute.server(report.server).filter(|server| server.place.host != host.identity.host);
+            let Some(server) = foreign else { continue };
             for packet in report.packets.iter().copied() {
-                dropped.insert((vps.id, packet));
-                if !self.reported.contains(&(vps.id, packet)) {
+                dropped.insert((server.id, packet));
+                if !self.reported.contains(&(server.id, packet)) {
                     let to = packet.value().unwrap_or_default();
-                    tracing::warn!(server = %vps.profile.name, %to, "dropped; `palisade network set --reach` opens it");
+                    tracing::warn!(server = %server.profile.name, %to, "dropped; `palisade network set --reach` opens it");
                 }
             }
         }
@@ -166,17 +166,17 @@ impl IsolationTask {
     }
 
     /// The servers of this host for which the log should get another list of filtered packets.
-    fn new_findings(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(VpsId, Vec<Filtered>)> {
+    fn new_findings(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(ServerId, Vec<Filtered>)> {
         let (host, now) = (&self.engines.host, self.engines.host.clocks.now().wall);
         let compute = &host.views().compute;
-        let own = compute.servers().filter(|vps| vps.place.host == host.identity.host);
-        let packets_of = |vps: VpsId| {
-            let reports = guarded.iter().chain(found).filter(|report| report.vps == vps);
+        let own = compute.servers().filter(|server| server.place.host == host.identity.host);
+        let packets_of = |server: ServerId| {
+            let reports = guarded.iter().chain(found).filter(|report| report.server == server);
             let all = reports.flat_map(|report| report.packets.iter().copied());
             Vec::from_iter(BTreeSet::from_iter(all.take(PacketsFiltered::MAX)))
         };
-        own.map(|vps| (vps.id, packets_of(vps.id)))
-            .filter(|(vps, packets)| compute.is_filter_report_unrecorded(*vps, packets, now))
+        own.map(|server| (server.id, packets_of(server.id)))
+            .filter(|(server, packets)| compute.is_filter_report_unrecorded(*server, packets, now))
             .take(Compute::MAX_FILTER_REPORTS)
             .collect()
     }

@@ -28,14 +28,14 @@ impl EngineHost {
         let is_of_use = self.reconcile(|reconciler, at, _| {
             reconciler.stop();
             let is_known = at.compute.host(self.local_host_id()).is_some();
-            is_known && at.compute.servers().any(|vps| at.compute.is_leased(vps))
+            is_known && at.compute.servers().any(|server| at.compute.is_leased(server))
         });
         if !is_of_use {
             return;
         }
         let has_leases = self.reconcile(|_, at, _| {
-            let mut own = at.compute.servers().filter(|vps| vps.place.host == self.local_host_id());
-            own.any(|vps| vps.is_on && at.compute.is_leased(vps))
+            let mut own = at.compute.servers().filter(|server| server.place.host == self.local_host_id());
+            own.any(|server| server.is_on && at.compute.is_leased(server))
         });
         let is_answering = timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
         let absence = if is_answering && self.stop_servers_at_shutdown().await {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine_protocol::{ArchiveRequest, EngineRequest, Manifest};
-use log_format::ids::{Epoch, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use projections::plan::manifests::Manifests;
 
 use super::host::EngineHost;
@@ -20,7 +20,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 /// What the engine service has been given.
 #[derive(Default, Clone)]
 struct Written {
-    volumes: BTreeMap<VpsId, (String, Epoch, Manifest)>,
+    volumes: BTreeMap<ServerId, (String, Epoch, Manifest)>,
     /// The manifest of a snapshot never changes.
     points: BTreeSet<(RecoveryPointId, String)>,
 }

@@ -32,7 +32,7 @@ impl EngineHost {
 
     async fn hardware_of(&self, machine: &LiveMove) -> Result<Hardware, Problem> {
         let mut session =
-            self.open_migration(machine.from, MigrationSession::Describe(machine.fence.vps)).await?;
+            self.open_migration(machine.from, MigrationSession::Describe(machine.fence.server)).await?;
         match timeout(DESCRIPTION_TIMEOUT, session.output.recv()).await {
             Ok(Some(Frame::Data(json))) => serde_json::from_slice(&json).map_err(|_| {
                 Problem::new(ProblemCode::Invalid, "the machine's host runs a later version of Palisade")
@@ -103,7 +103,7 @@ impl EngineHost {
         let views = self.host.views();
         let mut moves =
             views.compute.open_jobs().filter(|job| job.step() == Some(Step::Migrate) && job.host() == to);
-        let is_wanted = moves.any(|job| job.vps().map(|vps| Fence { vps, epoch: job.epoch }) == Some(fence));
+        let is_wanted = moves.any(|job| job.server().map(|server| Fence { server, epoch: job.epoch }) == Some(fence));
         is_wanted.then_some(()).ok_or_else(refused)
     }
 }

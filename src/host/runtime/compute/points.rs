@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
@@ -31,17 +31,17 @@ impl BackgroundTask for LostSnapshotCheckTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let this = self.0.local_host_id();
-        let servers: BTreeSet<VpsId> = {
+        let servers: BTreeSet<ServerId> = {
             let views = self.0.host.views();
             views
                 .compute
                 .points_in_pools()
                 .filter(|point| point.place.host == this)
-                .map(|point| point.vps)
+                .map(|point| point.server)
                 .collect()
         };
-        for vps in servers {
-            drop(self.0.report_lost_snapshots(vps).await);
+        for server in servers {
+            drop(self.0.report_lost_snapshots(server).await);
             sleep(PAUSE_BETWEEN_SERVERS).await;
         }
         BackgroundTaskOutcome::ok(Next::After(LOST_SNAPSHOT_CHECK_INTERVAL))
@@ -79,20 +79,20 @@ impl BackgroundTask for SnapshotSizeTask {
                 is_due.then(|| compute.unmeasured(self.engines.local_host_id())).into_iter().flatten();
             let next = left.find(|point| !self.tried.contains_key(&point.id));
             self.done_at = next.is_none().then(|| compute.revision());
-            next.map(|point| (point.vps, point.place.pool.clone(), point.id))
+            next.map(|point| (point.server, point.place.pool.clone(), point.id))
         };
-        let Some((vps, pool, point)) = next else {
+        let Some((server, pool, point)) = next else {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(SIZE_MEASUREMENT_RETRY_DELAY));
         };
         self.tried.insert(point, now);
         // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
         if let Ok(Ok(EngineResponse::Bytes(bytes))) = timeout(
             SIZE_MEASUREMENT_TIMEOUT,
-            self.engines.client.execute(EngineRequest::Measure { vps, pool, point }),
+            self.engines.client.execute(EngineRequest::Measure { server, pool, point }),
         )
         .await
         {
-            drop(self.engines.report(Report::Measured(vps, point, bytes)).await);
+            drop(self.engines.report(Report::Measured(server, point, bytes)).await);
         }
         BackgroundTaskOutcome::ok(Next::After(Self::PAUSE))
     }
@@ -102,12 +102,12 @@ impl EngineHost {
     /// Reports a server's snapshots that are in the log but missing from this host's pools. An
     /// unreadable pool reports nothing. The log is read before the pool, so a snapshot that has
     /// just arrived is never reported as lost. Fails if the cluster has not taken the report.
-    pub(super) async fn report_lost_snapshots(&self, vps: VpsId) -> Result<(), Problem> {
+    pub(super) async fn report_lost_snapshots(&self, server: ServerId) -> Result<(), Problem> {
         let mut named = BTreeMap::<String, Vec<RecoveryPointId>>::new();
         {
             let compute = &self.host.views().compute;
             let own = compute
-                .points_of(vps)
+                .points_of(server)
                 .iter()
                 .filter(|point| point.place.host == self.local_host_id())
                 .filter(|point| compute.repository_of(point).is_none());
@@ -116,11 +116,11 @@ impl EngineHost {
         for (pool, points) in named {
             // Check twice: a listing made while ZFS renames a dataset can miss a snapshot.
             let points =
-                self.missing_snapshots(vps, &pool, self.missing_snapshots(vps, &pool, points).await).await;
+                self.missing_snapshots(server, &pool, self.missing_snapshots(server, &pool, points).await).await;
             if !points.is_empty()
-                && let Err(problem) = self.report(Report::Lost { vps, pool, points }).await
+                && let Err(problem) = self.report(Report::Lost { server, pool, points }).await
             {
-                tracing::info!(%vps, problem, "cannot report lost points");
+                tracing::info!("vps" = %server, problem, "cannot report lost points");
                 let detail = format!("the cluster has not heard of lost snapshots: {problem}");
                 return Err(Problem::new(ProblemCode::TargetUnreachable, detail));
             }
@@ -129,12 +129,12 @@ impl EngineHost {
     }
 
     /// Returns the snapshots in `points` that the pool lacks; none if the pool cannot be read.
-    async fn missing_snapshots(&self, vps: VpsId, pool: &str, mut points: Vec<RecoveryPointId>) -> Vec<RecoveryPointId> {
+    async fn missing_snapshots(&self, server: ServerId, pool: &str, mut points: Vec<RecoveryPointId>) -> Vec<RecoveryPointId> {
         if points.is_empty() {
             return points;
         }
         let Ok(EngineResponse::Points(found)) =
-            self.query(EngineRequest::Points { vps, pool: pool.to_owned() }).await
+            self.query(EngineRequest::Points { server, pool: pool.to_owned() }).await
         else {
             return Vec::new();
         };

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, HealthCheckResult};
 use log_format::event::{Output, Problem, ProblemCode, Step};
-use log_format::ids::{JobId, VpsId};
+use log_format::ids::{JobId, ServerId};
 use log_format::time::Timestamp;
 use projections::plan::checks::{gateway_probe, health_probe_of};
 use tokio::time::sleep;
@@ -23,7 +23,7 @@ const LIVE_LIMIT: Duration = Duration::from_secs(45);
 
 /// What the log says of the server of a move.
 struct Moved {
-    vps: VpsId,
+    server: ServerId,
     addresses: Vec<IpAddr>,
     check: HealthProbe,
     gateway: Option<HealthProbe>,
@@ -36,15 +36,15 @@ impl EngineHost {
     fn moved_by(&self, job: JobId) -> Option<Moved> {
         let compute = &self.host.views().compute;
         let job = compute.job(job)?;
-        let vps = compute.vps(job.vps()?).filter(|vps| vps.is_on)?;
+        let server = compute.server(job.server()?).filter(|server| server.is_on)?;
         let answered_unknown_sources = job.output_of(Step::CheckService) == Some(&Output::Reached);
-        let is_moved_by_hook = compute.is_moved_by_hook(vps);
-        let limit = if job.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { vps.boot_limit() };
+        let is_moved_by_hook = compute.is_moved_by_hook(server);
+        let limit = if job.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { server.boot_limit() };
         Some(Moved {
-            vps: vps.id,
-            addresses: vps.profile.addresses().map(|own| own.address).collect(),
-            check: health_probe_of(compute, vps, compute.required_check(vps)?)?,
-            gateway: gateway_probe(compute, vps),
+            server: server.id,
+            addresses: server.profile.addresses().map(|own| own.address).collect(),
+            check: health_probe_of(compute, server, compute.required_check(server)?)?,
+            gateway: gateway_probe(compute, server),
             is_live: job.is_live(),
             arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
         })
@@ -79,10 +79,10 @@ impl EngineHost {
     }
 
     async fn reach_of(&self, moved: &Moved) -> Reach {
-        let reply = self.check_health(moved.vps, Some(moved.check.clone())).await;
+        let reply = self.check_health(moved.server, Some(moved.check.clone())).await;
         // An answer to SIP from outside has needed the gateway, unless the guest remembers it.
         let is_proven = reply == HealthCheckResult::Answered && matches!(moved.check, HealthProbe::Sip { .. }) && !moved.is_live;
-        if !is_proven && self.check_health(moved.vps, moved.gateway.clone()).await == HealthCheckResult::Silent {
+        if !is_proven && self.check_health(moved.server, moved.gateway.clone()).await == HealthCheckResult::Silent {
             return Reach::NoGateway;
         }
         match reply {
@@ -90,16 +90,16 @@ impl EngineHost {
             HealthCheckResult::Nearby => Reach::Nearby,
             HealthCheckResult::WithoutGateway => Reach::NoGateway,
             HealthCheckResult::Silent => Reach::Silent,
-            HealthCheckResult::Unknown if self.has_ended(moved.vps).await => Reach::Ended,
+            HealthCheckResult::Unknown if self.has_ended(moved.server).await => Reach::Ended,
             HealthCheckResult::Unknown => Reach::Unknown,
         }
     }
 
-    async fn has_ended(&self, vps: VpsId) -> bool {
+    async fn has_ended(&self, server: ServerId) -> bool {
         let Ok(EngineResponse::Liveness(liveness)) = self.query(EngineRequest::Liveness).await else {
             return false;
         };
-        !liveness.servers.iter().any(|own| own.vps == vps && own.run_millis.is_some())
+        !liveness.servers.iter().any(|own| own.server == server && own.run_millis.is_some())
     }
 
     /// Whether the sensors have seen a server answer a request since then.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::since_boot;
 use log_format::event::ProblemCode;
-use log_format::ids::{LogIndex, VpsId};
+use log_format::ids::{LogIndex, ServerId};
 use projections::plan::leases::HostContext;
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers::ActionKey;
@@ -69,11 +69,11 @@ impl EngineHost {
 
     /// Asks a site until it answers or refuses. In its first moments a host cannot open the key of
     /// a pairing, and its link may still be down.
-    async fn servers_at_site(&self, site: &str) -> Vec<VpsId> {
+    async fn servers_at_site(&self, site: &str) -> Vec<ServerId> {
         loop {
             match self.notify_site(site, Vec::new()).await {
                 Err(problem) if problem.code == ProblemCode::TargetUnreachable => sleep(SITE_PAUSE).await,
-                answer => return answer.into_iter().flatten().map(|(vps, _)| vps).collect(),
+                answer => return answer.into_iter().flatten().map(|(server, _)| server).collect(),
             }
         }
     }

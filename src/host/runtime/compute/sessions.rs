@@ -104,7 +104,7 @@ impl EngineHost {
         if self.is_sensor_only(from) {
             return Err(Problem::new(ProblemCode::Invalid, Rejection::SensorOnly { host: from }));
         }
-        if request.vps().is_none()
+        if request.server().is_none()
             && !matches!(
                 request,
                 SessionRequest::ExportImage(..)
@@ -128,14 +128,14 @@ impl EngineHost {
 
     /// Takes a place for a session, if it enters a customer's server or one of its backups.
     fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
-        let Some(vps) = request.vps() else { return Ok(None) };
+        let Some(server_id) = request.server() else { return Ok(None) };
         let partition = {
             let views = self.host.views();
-            let saved = || views.compute.points_of(vps).first().map(|point| &point.profile);
-            let profile = views.compute.vps(vps).map(|server| &server.profile).or_else(saved);
+            let saved = || views.compute.points_of(server_id).first().map(|point| &point.profile);
+            let profile = views.compute.server(server_id).map(|server| &server.profile).or_else(saved);
             profile.map(|profile| profile.partition.clone()).filter(|partition| partition != SYSTEM)
         };
-        partition.map(|partition| self.customer_sessions.admit(vps, partition)).transpose()
+        partition.map(|partition| self.customer_sessions.admit(server_id, partition)).transpose()
     }
 }
 

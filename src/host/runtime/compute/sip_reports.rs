@@ -35,7 +35,7 @@ impl SipReportTask {
 
     fn has_servers(&self) -> bool {
         let views = self.engines.host.views();
-        views.compute.servers().any(|vps| vps.place.host == self.engines.local_host_id())
+        views.compute.servers().any(|server| server.place.host == self.engines.local_host_id())
     }
 
     /// Passes reports on until the session ends. The error is the reason that the service gave.
@@ -54,10 +54,10 @@ impl SipReportTask {
     }
 
     fn pass_on(&self, body: &[u8]) {
-        let Some(SipReport { vps, datagram }) = SipReport::parse(body) else { return };
+        let Some(SipReport { server: server_id, datagram }) = SipReport::parse(body) else { return };
         let addresses: Vec<IpAddr> = {
             let views = self.engines.host.views();
-            let Some(server) = views.compute.vps(vps) else { return };
+            let Some(server) = views.compute.server(server_id) else { return };
             server.profile.addresses().map(|own| own.address).collect()
         };
         if datagram.is_empty() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine_protocol::{AloneRequest, EngineRequest, EngineResponse};
 use futures_util::future::join_all;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::plan::leases::Promised;
 use tokio::time::timeout;
 
@@ -25,7 +25,7 @@ impl EngineHost {
     }
 
     /// The servers of an answer; none if the host does not give one in time.
-    async fn ask_standby(&self, host: HostId, question: PeerEngineRequest) -> Vec<VpsId> {
+    async fn ask_standby(&self, host: HostId, question: PeerEngineRequest) -> Vec<ServerId> {
         let answer = timeout(STANDBY_TIMEOUT, self.request_from_host(host, question)).await;
         answer.ok().and_then(Result::ok).unwrap_or_default()
     }
@@ -38,18 +38,18 @@ impl EngineHost {
     }
 
     /// The servers of other hosts that a person has started here.
-    pub(super) async fn borrowed_servers(&self) -> Vec<VpsId> {
+    pub(super) async fn borrowed_servers(&self) -> Vec<ServerId> {
         match self.query(EngineRequest::Alone(AloneRequest::Borrowed)).await {
-            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|own| own.fence.vps).collect(),
+            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|own| own.fence.server).collect(),
             Ok(_) | Err(_) => Vec::new(),
         }
     }
 
     /// Whether a standby runs a server of this host alone. The log learns of that a moment later.
-    pub(super) async fn runs_elsewhere(&self, id: VpsId) -> bool {
+    pub(super) async fn runs_elsewhere(&self, id: ServerId) -> bool {
         let standbys = {
             let compute = &self.host.views().compute;
-            let points = compute.vps(id).into_iter().flat_map(|vps| compute.replicas(vps));
+            let points = compute.server(id).into_iter().flat_map(|server| compute.replicas(server));
             BTreeSet::from_iter(points.map(|point| point.place.host))
         };
         let answers =

@@ -8,7 +8,7 @@ use api::ports::TEST_ACCOUNT_PASSWORD;
 use engine_protocol::{EchoAccount, EngineRequest, EngineResponse, Password, RunConfig, TestCallOrder};
 use futures_util::future::join_all;
 use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
-use log_format::ids::{JobId, VpsId};
+use log_format::ids::{JobId, ServerId};
 use projections::decide::{Job, Report, TEST_CALL_RETRY, no_test_account_text};
 use projections::plan::checks::card_of;
 use tokio::time::{sleep, timeout};
@@ -30,11 +30,11 @@ const MAX_AT_ONCE: usize = 4;
 
 impl EngineHost {
     /// Calls the echo of one of this host's servers. An error says nothing about the server.
-    pub(super) async fn call_echo(&self, id: VpsId) -> Result<TestCall, Problem> {
+    pub(super) async fn call_echo(&self, id: ServerId) -> Result<TestCall, Problem> {
         let (name, card) = {
             let compute = &self.host.views().compute;
-            let vps = compute.vps(id).filter(|vps| vps.place.host == self.local_host_id());
-            vps.and_then(|vps| Some((vps.profile.name.clone(), card_of(compute, vps)?)))
+            let server = compute.server(id).filter(|server| server.place.host == self.local_host_id());
+            server.and_then(|server| Some((server.profile.name.clone(), card_of(compute, server)?)))
                 .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server has no address on this host"))?
         };
         let request = EngineRequest::TestCall(id, card, self.test_call_order(id).await?);
@@ -53,15 +53,15 @@ impl EngineHost {
         }
     }
 
-    async fn test_call_order(&self, id: VpsId) -> Result<TestCallOrder, Problem> {
+    async fn test_call_order(&self, id: ServerId) -> Result<TestCallOrder, Problem> {
         let (port, setting) = {
             let compute = &self.host.views().compute;
-            let vps =
-                compute.vps(id).ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
-            if let Some(missing) = compute.why_no_test_call(vps) {
+            let server =
+                compute.server(id).ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
+            if let Some(missing) = compute.why_no_test_call(server) {
                 return Err(Problem::new(ProblemCode::Invalid, missing));
             }
-            (compute.test_call_port(vps), compute.test_calls(id).setting.clone())
+            (compute.test_call_port(server), compute.test_calls(id).setting.clone())
         };
         let TestCallSetting::Account(given) = setting else {
             return Ok(TestCallOrder { port, account: None });
@@ -77,27 +77,27 @@ impl EngineHost {
     pub(super) async fn call_for_update(&self, job: JobId, occasion: TestCallOccasion) {
         let update = {
             let compute = &self.host.views().compute;
-            compute.job(job).and_then(|job| Some((job.vps()?, compute.call_must_work(job))))
+            compute.job(job).and_then(|job| Some((job.server()?, compute.call_must_work(job))))
         };
-        if let Some((vps, must_work)) = update {
-            self.call_and_report(vps, occasion, Some(job), must_work).await;
+        if let Some((server, must_work)) = update {
+            self.call_and_report(server, occasion, Some(job), must_work).await;
         }
     }
 
     async fn call_and_report(
         &self,
-        vps: VpsId,
+        server: ServerId,
         occasion: TestCallOccasion,
         job: Option<JobId>,
         should_work: bool,
     ) {
         let mut last = None;
         for attempt in 1..=ATTEMPTS {
-            let is_final = match self.call_echo(vps).await {
+            let is_final = match self.call_echo(server).await {
                 Ok(call) => last.insert(call).works() || !should_work,
                 Err(problem) if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) => true,
                 Err(problem) => {
-                    tracing::info!(%vps, %problem, "cannot make a test call");
+                    tracing::info!("vps" = %server, %problem, "cannot make a test call");
                     false
                 }
             };
@@ -107,7 +107,7 @@ impl EngineHost {
             sleep(ATTEMPT_PAUSE).await;
         }
         if let Some(call) = last {
-            self.report_test_call(Report::TestCall { vps, occasion, job, call }).await;
+            self.report_test_call(Report::TestCall { server, occasion, job, call }).await;
         }
     }
 
@@ -120,21 +120,21 @@ impl EngineHost {
 
     /// Adds the call to the test boot of a restore test, if the copy can have an account for it.
     pub(super) async fn add_test_call(&self, job: JobId, definition: &mut RunConfig) {
-        let vps = {
+        let server = {
             let compute = &self.host.views().compute;
-            compute.job(job).filter(|job| compute.may_call_copy(job)).and_then(Job::vps)
+            compute.job(job).filter(|job| compute.may_call_copy(job)).and_then(Job::server)
         };
-        if let Some(vps) = vps {
-            definition.test_call = self.test_call_order(vps).await.ok().map(Box::new);
+        if let Some(server) = server {
+            definition.test_call = self.test_call_order(server).await.ok().map(Box::new);
         }
     }
 
     pub(super) async fn report_call_to_copy(&self, job: JobId, call: TestCall) {
-        let vps = self.host.views().compute.job(job).and_then(Job::vps);
-        if let Some(vps) = vps {
+        let server = self.host.views().compute.job(job).and_then(Job::server);
+        if let Some(server) = server {
             let occasion = TestCallOccasion::RestoreTest;
             let call = calls::rate_test_call(call);
-            self.report_test_call(Report::TestCall { vps, occasion, job: Some(job), call }).await;
+            self.report_test_call(Report::TestCall { server, occasion, job: Some(job), call }).await;
         }
     }
 }
@@ -144,7 +144,7 @@ pub(crate) struct TestCallTask {
     engines: Arc<EngineHost>,
     /// When each server was last tried for each task, by the monotonic clock. The log lacks a call
     /// that could not be made, and a retry that has failed as before.
-    tried: BTreeMap<(VpsId, Option<JobId>), Duration>,
+    tried: BTreeMap<(ServerId, Option<JobId>), Duration>,
 }
 
 impl TestCallTask {
@@ -163,12 +163,12 @@ impl BackgroundTask for TestCallTask {
         let mut calls = Vec::new();
         {
             let compute = &engines.host.views().compute;
-            for vps in compute.servers().filter(|vps| vps.place.host == engines.local_host_id()) {
-                let Some((occasion, job)) = compute.due_test_call(vps, now.wall) else { continue };
-                if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(vps.id, job)) {
-                    self.tried.insert((vps.id, job), now.monotonic);
-                    let should_work = job.is_some() && compute.test_calls(vps.id).has_worked;
-                    calls.push(engines.call_and_report(vps.id, occasion, job, should_work));
+            for server in compute.servers().filter(|server| server.place.host == engines.local_host_id()) {
+                let Some((occasion, job)) = compute.due_test_call(server, now.wall) else { continue };
+                if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(server.id, job)) {
+                    self.tried.insert((server.id, job), now.monotonic);
+                    let should_work = job.is_some() && compute.test_calls(server.id).has_worked;
+                    calls.push(engines.call_and_report(server.id, occasion, job, should_work));
                 }
             }
         }

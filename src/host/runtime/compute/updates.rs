@@ -11,7 +11,7 @@ use api::ports::{GuestSession, UPDATE_COMMAND, UPDATE_OUTPUT};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use engine_protocol::{HealthProbe, HealthCheckResult};
 use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand};
-use log_format::ids::{JobId, VpsId};
+use log_format::ids::{JobId, ServerId};
 use log_format::time::Timestamp;
 use projections::plan::checks::health_probe_of;
 use sensors::service::Summary;
@@ -32,7 +32,7 @@ const VARIABLES: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
 
 /// What the log says of an update.
 struct Update {
-    vps: VpsId,
+    server: ServerId,
     addresses: Vec<IpAddr>,
     probe: Option<HealthProbe>,
     boot_limit: Duration,
@@ -62,12 +62,12 @@ impl EngineHost {
     fn update(&self, job: JobId) -> Result<Update, Problem> {
         let compute = &self.host.views().compute;
         let found = compute.job(job).and_then(|job| {
-            let vps = compute.vps(job.vps()?)?;
+            let server = compute.server(job.server()?)?;
             Some(Update {
-                vps: vps.id,
-                addresses: vps.profile.addresses().map(|own| own.address).collect(),
-                probe: compute.required_check(vps).and_then(|check| health_probe_of(compute, vps, check)),
-                boot_limit: vps.boot_limit(),
+                server: server.id,
+                addresses: server.profile.addresses().map(|own| own.address).collect(),
+                probe: compute.required_check(server).and_then(|check| health_probe_of(compute, server, check)),
+                boot_limit: server.boot_limit(),
                 command: compute.update_of(job)?.clone(),
                 run: job.command_run().cloned(),
             })
@@ -88,14 +88,14 @@ impl EngineHost {
         let opened = self.secrets.open(update.command.words.clone(), UPDATE_COMMAND.to_owned()).await;
         let words = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
-        let answers = self.note_reply_before_update(job, self.check_health(update.vps, update.probe.clone()).await);
+        let answers = self.note_reply_before_update(job, self.check_health(update.server, update.probe.clone()).await);
         let (before, mut output, mut silent_at) =
             (serving(answers, &self.summary_of(&update)), Vec::new(), None);
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
         // The service refuses this for a machine, whose files it cannot see.
-        let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.vps)).await;
+        let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.server)).await;
         let exit_code = tokio::select! {
-            ended = timeout(limit, self.execute(update.vps, words, &mut output)) => ended.ok().transpose()?,
+            ended = timeout(limit, self.execute(update.server, words, &mut output)) => ended.ok().transpose()?,
             never = self.note_silence(&update, &mut silent_at) => match never {},
         };
         let has_changed_nothing = match (exit_code, watch) {
@@ -114,9 +114,9 @@ impl EngineHost {
     }
 
     /// Keeps the end of the output. The command is ended if this is dropped.
-    async fn execute(&self, vps: VpsId, command: Vec<String>, output: &mut Vec<u8>) -> Result<u8, Problem> {
+    async fn execute(&self, server: ServerId, command: Vec<String>, output: &mut Vec<u8>) -> Result<u8, Problem> {
         let exec = Exec { command, env: VARIABLES.map(str::to_owned).into(), ..Exec::default() };
-        let mut session = self.open_session_at(self.local_host_id(), SessionRequest::Exec(vps, exec)).await?;
+        let mut session = self.open_session_at(self.local_host_id(), SessionRequest::Exec(server, exec)).await?;
         let _its_last_frame_says_why = session.input.send(Frame::End).await;
         loop {
             match session.output.recv().await.ok_or_else(|| failed("the command's session was cut"))? {
@@ -137,7 +137,7 @@ impl EngineHost {
     ) -> std::convert::Infallible {
         while silent_at.is_none() && matches!(update.probe, Some(HealthProbe::Sip { .. })) {
             let asked_at = self.host.clocks.now().wall;
-            if self.check_health(update.vps, update.probe.clone()).await == HealthCheckResult::Silent {
+            if self.check_health(update.server, update.probe.clone()).await == HealthCheckResult::Silent {
                 *silent_at = Some(asked_at);
             }
             sleep(ASK_INTERVAL).await;
@@ -157,7 +157,7 @@ impl EngineHost {
         let (mut wait, began) = (Wait::new(run, update.boot_limit), self.host.clocks.now().monotonic);
         loop {
             let asked_at = self.host.clocks.now().wall;
-            let reply = self.check_health(update.vps, update.probe.clone()).await;
+            let reply = self.check_health(update.server, update.probe.clone()).await;
             let drops_unknown_sources = reply == HealthCheckResult::Nearby;
             let reply = self.judge_reply_after_update(job, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);

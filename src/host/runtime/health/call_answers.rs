@@ -50,7 +50,7 @@ pub(super) fn answer(
             }
         };
         let is_own =
-            |id| host.views().compute.vps(id).is_some_and(|vps| vps.place.host == host.identity.host);
+            |id| host.views().compute.server(id).is_some_and(|server| server.place.host == host.identity.host);
         if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_own(*id))
         {
             answer.lacks.extend(search.losses(since).gaps.into_iter().map(|missing_calls| {

@@ -13,7 +13,7 @@ use engine_protocol::audio::ServerAudio;
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::Client;
 use log_format::event::CallRetention;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::decide::RecordedSystem;
 use projections::read::ReadModels;
 use tokio::task::spawn_blocking;
@@ -140,10 +140,10 @@ impl CallTask {
         let (waiting, mut step) = (self.sensors.calls.take_waiting(), Step::default());
         let known = BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
         let (views, now) = (self.host.views(), self.host.clocks.now().wall);
-        let own = views.compute.servers().filter(|vps| vps.place.host == self.host.identity.host);
+        let own = views.compute.servers().filter(|server| server.place.host == self.host.identity.host);
         let named = views.endpoints.iter().map(|(network, _)| RecordedSystem::Named(network));
         let followed =
-            own.map(|vps| RecordedSystem::Server(vps.id)).chain(named.filter(|named| known.contains(named)));
+            own.map(|server| RecordedSystem::Server(server.id)).chain(named.filter(|named| known.contains(named)));
         step.systems = followed.filter_map(|system| Some((system, RecordingSettings::of(&views, system)?))).collect();
         let is_cut = |system: &RecordedSystem| {
             !step.systems.contains_key(system)
@@ -189,7 +189,7 @@ impl CallTask {
 /// The audio of each server, with that server's addresses.
 fn with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])> {
     step.audio.iter().filter_map(|audio| {
-        let settings = step.systems.get(&RecordedSystem::Server(audio.vps))?;
+        let settings = step.systems.get(&RecordedSystem::Server(audio.server))?;
         Some((audio, settings.addresses.as_slice()))
     })
 }
@@ -207,7 +207,7 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
 
 /// Nothing for a system that is gone for good.
 fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
-    if let Some(id) = VpsId::parse(&folder.system) {
+    if let Some(id) = ServerId::parse(&folder.system) {
         return views.compute.retention_in_folder(id, &folder.partition).unwrap_or_default();
     }
     let network = folder.system.replace('_', "/").parse().ok();

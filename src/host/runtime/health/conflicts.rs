@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use api::ports::Engines;
 use log_format::ids::HostId;
-use projections::decide::{Compute, VpsState};
+use projections::decide::{Compute, ServerPhase};
 
 use super::reports::HealthReports;
 use crate::runtime::locks::lock;
@@ -58,9 +58,9 @@ impl BackgroundTask for ConflictTask {
 /// The addresses that a host's running servers have among other machines, with their networks.
 fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String> {
     let running =
-        compute.servers().filter(|vps| vps.place.host == host && compute.state_of(vps) == VpsState::Running);
+        compute.servers().filter(|server| server.place.host == host && compute.state_of(server) == ServerPhase::Running);
     running
-        .flat_map(|vps| vps.profile.addresses())
+        .flat_map(|server| server.profile.addresses())
         .filter(|given| {
             compute.network(&given.network).is_some_and(|network| compute.needs_address_probe(network))
         })

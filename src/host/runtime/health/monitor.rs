@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use api::escape_for_display;
 use api::ports::{HostHealth, ServerCondition, ServerHealth, BackgroundTaskView};
-use api_types::compute::{EndingCode, ServiceState, VpsEndings};
+use api_types::compute::{EndingCode, ServiceState, ServerEndings};
 use config::Config;
 use engine_protocol::{
     Connection, ExitCause, EngineRequest, EngineResponse, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, Liveness,
@@ -16,17 +16,17 @@ use engine_protocol::{
 use engines::Client;
 use futures_util::FutureExt;
 use log_format::event::{
-    DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, HealthCheckSetting, SubjectKind, VpsOption,
+    DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, HealthCheckSetting, SubjectKind, ServerOption,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use node::Now;
 use projections::alerts::{
     AlertTarget, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
 };
 use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Vps,
-    VpsState,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Server,
+    ServerPhase,
 };
 use projections::plan::checks::health_probe_of;
 use projections::read::{Hosting, ReadModels};
@@ -78,8 +78,8 @@ struct Watched {
 impl Watched {
     /// Counts the traffic that the server has served as an answer, if it fits its check. Returns
     /// the port of that traffic if the check is left to the host.
-    fn note_traffic(&mut self, vps: &Vps, summary: &Summary, now: Now) -> Option<u16> {
-        let (chosen, (at, port)) = (VpsOption::check(&vps.profile.options), summary.served?);
+    fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
+        let (chosen, (at, port)) = (ServerOption::check(&server.profile.options), summary.served?);
         if matches!(chosen, None | Some(HealthCheckSetting::Off)) || chosen == Some(&HealthCheckSetting::Sip(port)) {
             self.watch.served(now.wall.since(at), now.monotonic);
         }
@@ -101,7 +101,7 @@ impl Watched {
 /// A server at one look.
 #[derive(Clone, Copy)]
 struct HealthSample<'a> {
-    vps: &'a Vps,
+    server: &'a Server,
     /// Since when the log had its state before the vitals were read.
     log_since: Timestamp,
     liveness: Option<&'a Liveness>,
@@ -122,8 +122,8 @@ pub(crate) struct ServiceMonitor {
     shared: Arc<HealthReports>,
     sensors: Arc<SensorState>,
     engines: Client,
-    servers: BTreeMap<VpsId, Watched>,
-    asking: Option<JoinHandle<Vec<(VpsId, HealthCheckResult)>>>,
+    servers: BTreeMap<ServerId, Watched>,
+    asking: Option<JoinHandle<Vec<(ServerId, HealthCheckResult)>>>,
     /// The commands of an earlier look that are on their way. Looks go on without a leader.
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
@@ -140,8 +140,8 @@ impl BackgroundTask for ServiceMonitor {
         let (this, began) = (host.identity.host, host.clocks.now().monotonic);
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
-            let own = compute.servers().filter(|vps| vps.place.host == this);
-            let log_since = BTreeMap::from_iter(own.map(|vps| (vps.id, vps.condition.1)));
+            let own = compute.servers().filter(|server| server.place.host == this);
+            let log_since = BTreeMap::from_iter(own.map(|server| (server.id, server.condition.1)));
             (compute.revision(), compute.host(this).is_some(), log_since)
         };
         if revision == self.last_poll.0 && began < self.last_poll.1 {
@@ -195,7 +195,7 @@ impl ServiceMonitor {
         }
     }
 
-    fn poll(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<VpsId, Timestamp>) -> PollOutcome {
+    fn poll(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<ServerId, Timestamp>) -> PollOutcome {
         let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
         let (cluster, now, mut poll) = (host.cluster(), host.clocks.now(), PollOutcome::default());
         poll.facts.background_tasks = BackgroundTaskView::failing(lock(&host.state.background_tasks).values());
@@ -205,8 +205,8 @@ impl ServiceMonitor {
         self.take_replies(&mut poll);
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
-            let Some(vps) = compute.vps(*id) else { continue };
-            self.poll_server(blocks, HealthSample { vps, log_since: *log_since, liveness, now }, &mut poll);
+            let Some(server) = compute.server(*id) else { continue };
+            self.poll_server(blocks, HealthSample { server, log_since: *log_since, liveness, now }, &mut poll);
         }
         self.poll_systems(blocks, &mut poll);
         poll.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
@@ -243,32 +243,32 @@ impl ServiceMonitor {
     }
 
     fn poll_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, poll: &mut PollOutcome) {
-        let HealthSample { vps, log_since, liveness, now } = sample;
-        let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), AlertTarget::server(vps));
-        let own = liveness.and_then(|liveness| liveness.servers.iter().find(|own| own.vps == vps.id));
+        let HealthSample { server, log_since, liveness, now } = sample;
+        let (compute, addresses, about) = (&blocks.views.compute, addresses_of(server), AlertTarget::server(server));
+        let own = liveness.and_then(|liveness| liveness.servers.iter().find(|own| own.server == server.id));
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
         let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, own);
         let summary = self.summary(blocks, &about, &addresses);
-        let watched = self.servers.entry(vps.id).or_default();
-        if !vps.is_on {
+        let watched = self.servers.entry(server.id).or_default();
+        if !server.is_on {
             watched.is_known = true;
             return;
         }
-        let check = compute.required_check(vps);
-        let is_in_service = liveness.is_some() && compute.state_of(vps) == VpsState::Running;
+        let check = compute.required_check(server);
+        let is_in_service = liveness.is_some() && compute.state_of(server) == ServerPhase::Running;
         if watched.check != check || !is_in_service {
             watched.watch.check_changed();
             watched.check.clone_from(&check);
         }
-        watched.is_awaited = check.is_none() && is_new_at_site(compute, vps, run);
-        watched.watch.note_phones(phones_of(compute, vps, own, &summary));
-        let heard_on = watched.note_traffic(vps, &summary, now);
+        watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run);
+        watched.watch.note_phones(phones_of(compute, server, own, &summary));
+        let heard_on = watched.note_traffic(server, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
-            poll.health_checks.extend(due.and_then(|check| health_check(blocks, vps, check)));
+            poll.health_checks.extend(due.and_then(|check| health_check(blocks, server, check)));
         }
         let condition =
-            liveness.map(|_| watched.watch.condition(own, check.as_ref().map(|_| vps.boot_limit())));
+            liveness.map(|_| watched.watch.condition(own, check.as_ref().map(|_| server.boot_limit())));
         let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
@@ -280,17 +280,17 @@ impl ServiceMonitor {
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
         service.pbx = own.and_then(|own| own.pbx.clone());
         service.reach = watched.watch.reach(now.monotonic).filter(|_| is_in_service);
-        let system = RecordedSystem::Server(vps.id);
+        let system = RecordedSystem::Server(server.id);
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         phones.back =
-            PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.phone_states().awaits(vps.id)));
+            PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.phone_states().awaits(server.id)));
         let (endings, gauges) =
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
-        let restarts = is_stuck && compute.may_restart_when_silent(vps, now.wall);
-        poll.reports.extend(restarts.then_some(Report::Silent(vps.id, log_since)));
+        let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
+        poll.reports.extend(restarts.then_some(Report::Silent(server.id, log_since)));
         poll.facts.servers.push(ServerFacts {
-            id: vps.id,
+            id: server.id,
             condition,
             pause: own.and_then(|own| own.pause),
             last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
@@ -302,11 +302,11 @@ impl ServiceMonitor {
         });
         let health =
             ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
-        poll.health.servers.insert(vps.id.to_string(), health);
-        let Some(run) = run.filter(|_| is_in_service && log_since == vps.condition.1) else { return };
+        poll.health.servers.insert(server.id.to_string(), health);
+        let Some(run) = run.filter(|_| is_in_service && log_since == server.condition.1) else { return };
         poll.reports.extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
-        let recounted = compute.task_with_older_count(vps, &back, now.wall);
+        let recounted = compute.task_with_older_count(server, &back, now.wall);
         poll.reports.extend(recounted.map(|job| Report::PhonesBack(job.id, back.clone())));
         poll.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
     }
@@ -315,15 +315,15 @@ impl ServiceMonitor {
     fn follow_service(
         &mut self,
         blocks: Blocks<'_>,
-        HealthSample { vps, liveness, now, .. }: HealthSample<'_>,
+        HealthSample { server, liveness, now, .. }: HealthSample<'_>,
         run: Duration,
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
-        let connection = liveness?.servers.iter().find(|own| own.vps == vps.id)?.gauges.connection;
-        let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&vps.id)?);
+        let connection = liveness?.servers.iter().find(|own| own.server == server.id)?.gauges.connection;
+        let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&server.id)?);
         let log_now = blocks.views.log_time(now.wall);
         let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
-        let is_off = is_off_network(compute, vps, connection);
+        let is_off = is_off_network(compute, server, connection);
         let sign = match (condition?, watched.watch.proven_at(now.monotonic)) {
             (ServerCondition::Silent, _) => {
                 ServiceSample::Down(watched.watch.silent_since().map_or(log_now, in_log), OutageCause::Silent)
@@ -342,27 +342,27 @@ impl ServiceMonitor {
         };
         watched.uptime.see(sign, log_now);
         let outages = compute.outages();
-        let (is_open, last_end) = (outages.open_of(vps.id).is_some(), outages.last_end(vps.id));
+        let (is_open, last_end) = (outages.open_of(server.id).is_some(), outages.last_end(server.id));
         let is_due = condition == Some(ServerCondition::Running);
         let report = watched.uptime.report(is_open, last_end, log_now.before(run)).filter(|_| is_due)?;
         Some(Report::Serves(
-            vps.id,
-            ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(vps)), ..report },
+            server.id,
+            ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(server)), ..report },
         ))
     }
 
     /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
     /// run has begun lately, on this host.
     fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerLiveness>) -> bool {
-        let (HealthSample { vps, now, .. }, compute) = (sample, &views.compute);
+        let (HealthSample { server, now, .. }, compute) = (sample, &views.compute);
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
-        let (addresses, began) = (addresses_of(vps), now.wall.before(run.unwrap_or_default()));
-        let (watched, log_now) = (self.servers.entry(vps.id).or_default(), views.log_time(now.wall));
+        let (addresses, began) = (addresses_of(server), now.wall.before(run.unwrap_or_default()));
+        let (watched, log_now) = (self.servers.entry(server.id).or_default(), views.log_time(now.wall));
         // A power cut may have been over before the other hosts missed this one, or they had it too.
         if run.is_some()
             && !std::mem::replace(&mut watched.is_known, true)
             && let Some(seen) =
-                self.sensors.unwatched_from(&addresses).filter(|seen| vps.created_at < *seen && *seen < began)
+                self.sensors.unwatched_from(&addresses).filter(|seen| server.created_at < *seen && *seen < began)
         {
             watched
                 .uptime
@@ -388,15 +388,15 @@ impl ServiceMonitor {
                 .calls
                 .recordings()
                 .systems
-                .entry(RecordedSystem::Server(vps.id))
+                .entry(RecordedSystem::Server(server.id))
                 .and_modify(|own| own.ledger.interrupt(began));
         }
         let is_young = run.is_some_and(|run| run < YOUNG_RUN)
-            && !self.shared.phone_states().awaits(vps.id)
-            && (watched.has_restarted || !has_come_live(compute, vps.id, now.wall));
+            && !self.shared.phone_states().awaits(server.id)
+            && (watched.has_restarted || !has_come_live(compute, server.id, now.wall));
         if is_young {
             let last =
-                compute.last_interruption(vps, now.wall).and_then(|job| compute.outages().of_job(job.id));
+                compute.last_interruption(server, now.wall).and_then(|job| compute.outages().of_job(job.id));
             // A later run has its own data.
             let last = last.filter(|record| {
                 record
@@ -417,20 +417,20 @@ impl ServiceMonitor {
         run: Duration,
         count: PhonesBack,
     ) -> Option<Report> {
-        let HealthSample { vps, now, .. } = sample;
-        let watched = self.servers.get_mut(&vps.id)?;
+        let HealthSample { server, now, .. } = sample;
+        let watched = self.servers.get_mut(&server.id)?;
         // A phone that connects too early is refused, and then waits for a minute or more.
         let answers = watched.watch.has_answered_lately(now.monotonic)
             || (watched.check.is_none() && UNCHECKED_BOOT <= run);
-        let serves = answers && compute.unreachable(vps).is_none();
+        let serves = answers && compute.unreachable(server).is_none();
         if serves && watched.waking.is_due(now.monotonic) {
             let requests =
-                watched.waking.requests(compute, vps, &self.sensors.dead_connections(&addresses_of(vps)));
-            watched.waking.send(self.engines.clone(), vps.profile.name.clone(), requests, now.monotonic);
+                watched.waking.requests(compute, server, &self.sensors.dead_connections(&addresses_of(server)));
+            watched.waking.send(self.engines.clone(), server.profile.name.clone(), requests, now.monotonic);
         }
         let is_over = (serves && count.missing() == 0) || PhonesBack::WAIT <= run;
-        let has_count = is_over && (compute.is_telephone_system(vps) || 0 < count.phones);
-        Some(Report::PhonesBack(has_count.then(|| compute.task_without_count(vps, now.wall))??.id, count))
+        let has_count = is_over && (compute.is_telephone_system(server) || 0 < count.phones);
+        Some(Report::PhonesBack(has_count.then(|| compute.task_without_count(server, now.wall))??.id, count))
     }
 
     fn poll_systems(&self, blocks: Blocks<'_>, poll: &mut PollOutcome) {
@@ -478,8 +478,8 @@ impl ServiceMonitor {
             self.recording = Some(tokio::spawn(async move {
                 record(&host, changes).await;
                 for report in reports {
-                    if let Report::Silent(vps, _) = report
-                        && !sensors.gaps.stays_quiet(&engines, vps).await
+                    if let Report::Silent(server, _) = report
+                        && !sensors.gaps.stays_quiet(&engines, server).await
                     {
                         continue;
                     }
@@ -492,18 +492,18 @@ impl ServiceMonitor {
     }
 }
 
-fn is_off_network(compute: &Compute, vps: &Vps, connection: Option<Connection>) -> bool {
+fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connection>) -> bool {
     connection.is_some_and(|own| own != Connection::Connected)
-        || compute.unreachable(vps).is_some()
-        || compute.lost_uplink(vps.place.host, &vps.profile.nics).is_some()
+        || compute.unreachable(server).is_some()
+        || compute.lost_uplink(server.place.host, &server.profile.nics).is_some()
 }
 
-fn phones_of(compute: &Compute, vps: &Vps, liveness: Option<&ServerLiveness>, summary: &Summary) -> Phones {
+fn phones_of(compute: &Compute, server: &Server, liveness: Option<&ServerLiveness>, summary: &Summary) -> Phones {
     let connection = liveness.and_then(|own| own.gauges.connection);
-    if is_off_network(compute, vps, connection) { Phones::CutOff } else { Phones::of(summary) }
+    if is_off_network(compute, server, connection) { Phones::CutOff } else { Phones::of(summary) }
 }
 
-fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<VpsId> {
+fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
     let fails = |facts: &&ServerFacts| {
         matches!(facts.condition, Some(ServerCondition::Silent | ServerCondition::Paused))
     };
@@ -511,23 +511,23 @@ fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<VpsId> {
 }
 
 /// Whether a server that a site has taken over, and that has no chosen check, may still boot.
-fn is_new_at_site(compute: &Compute, vps: &Vps, run: Option<Duration>) -> bool {
-    compute.outages().open_of(vps.id).is_some_and(|open| open.cause == OutageCause::SiteTakeover)
-        && VpsOption::check(&vps.profile.options).is_none()
-        && run.is_some_and(|run| run < vps.boot_limit())
+fn is_new_at_site(compute: &Compute, server: &Server, run: Option<Duration>) -> bool {
+    compute.outages().open_of(server.id).is_some_and(|open| open.cause == OutageCause::SiteTakeover)
+        && ServerOption::check(&server.profile.options).is_none()
+        && run.is_some_and(|run| run < server.boot_limit())
 }
 
 /// Whether a server has lately moved to its host while it ran.
-pub(super) fn has_come_live(compute: &Compute, id: VpsId, now: Timestamp) -> bool {
+pub(super) fn has_come_live(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
     compute
-        .vps(id)
-        .and_then(|vps| compute.last_interruption(vps, now))
+        .server(id)
+        .and_then(|server| compute.last_interruption(server, now))
         .is_some_and(|job| job.arrival().is_some())
 }
 
-fn arrival_of(compute: &Compute, id: VpsId, now: Timestamp) -> Arrival {
-    match compute.vps(id) {
-        Some(vps) if vps.former_place.is_none() => Arrival::Restored,
+fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {
+    match compute.server(id) {
+        Some(server) if server.former_place.is_none() => Arrival::Restored,
         _ if has_come_live(compute, id, now) => Arrival::Live,
         _ => Arrival::Cold,
     }
@@ -545,18 +545,18 @@ fn pool_changes(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<
         .collect()
 }
 
-fn health_check(blocks: Blocks<'_>, vps: &Vps, check: HealthCheckSetting) -> Option<HealthCheck> {
-    Some(HealthCheck { vps: vps.id, probe: health_probe_of(&blocks.views.compute, vps, check)? })
+fn health_check(blocks: Blocks<'_>, server: &Server, check: HealthCheckSetting) -> Option<HealthCheck> {
+    Some(HealthCheck { server: server.id, probe: health_probe_of(&blocks.views.compute, server, check)? })
 }
 
 /// An engine service that fails says nothing about the servers.
-async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(VpsId, HealthCheckResult)> {
-    let unknown = health_checks.iter().map(|health_check| (health_check.vps, HealthCheckResult::Unknown)).collect();
+async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(ServerId, HealthCheckResult)> {
+    let unknown = health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)).collect();
     let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::CheckHealth(health_checks))).await;
     if let Ok(Ok(EngineResponse::HealthCheckResults(replies))) = answer { replies } else { unknown }
 }
 
-fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<VpsEndings> {
+fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<ServerEndings> {
     let last = liveness.endings.last()?;
     let (code, cause_number) = match last.cause {
         ExitCause::OutOfMemory => (EndingCode::OutOfMemory, None),
@@ -565,7 +565,7 @@ fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<VpsEndings> {
         ExitCause::Reboot => (EndingCode::Reboot, None),
         ExitCause::Unknown => (EndingCode::Unknown, None),
     };
-    Some(VpsEndings {
+    Some(ServerEndings {
         count: liveness.ending_count,
         cause: last.cause.to_string(),
         cause_code: Some(code),

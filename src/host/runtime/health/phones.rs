@@ -7,13 +7,13 @@ use std::sync::PoisonError;
 use actuators::geo::Geo;
 use api::ports::PhoneQuery;
 use api_types::compute::{
-    self as dto, FailingAccount, Phone, PhoneList, Service, ServiceState, Trunk, VpsName,
+    self as dto, FailingAccount, Phone, PhoneList, Service, ServiceState, Trunk, ServerName,
 };
 use ipnet::IpNet;
 use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
 use projections::alerts::{AlertTarget, AlertKind, PhoneFacts, is_fraud_source};
-use projections::decide::{RecordedSystem, SYSTEM, Vps};
+use projections::decide::{RecordedSystem, SYSTEM, Server};
 use projections::read::{LocalFacts, PartitionView, ReadModels};
 use projections::times::DAY;
 use sensors::service::{Summary, TrunkState};
@@ -142,8 +142,8 @@ fn trunk(trunk: &sensors::service::Trunk) -> Trunk {
     }
 }
 
-pub(super) fn addresses_of(vps: &Vps) -> Vec<IpAddr> {
-    vps.profile.addresses().map(|own| own.address).collect()
+pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
+    server.profile.addresses().map(|own| own.address).collect()
 }
 
 /// The addresses of a named telephone system that are no virtual server's. In a named network they
@@ -169,11 +169,11 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
     let address = text.parse::<IpAddr>().ok();
     let systems = {
         let views = host.views();
-        let own = query.servers.iter().filter_map(|id| views.compute.vps(*id));
-        let own = own.filter(|vps| vps.place.host == host.identity.host);
+        let own = query.servers.iter().filter_map(|id| views.compute.server(*id));
+        let own = own.filter(|server| server.place.host == host.identity.host);
         let servers = views.compute.servers_with_address().map(|(address, _)| address).collect();
         let named = query.systems.iter().map(|network| (None, addresses_in(*network, &serving, &servers)));
-        Vec::from_iter(own.map(|vps| (Some(vps.subject()), addresses_of(vps))).chain(named))
+        Vec::from_iter(own.map(|server| (Some(server.subject()), addresses_of(server))).chain(named))
     };
     for (server, addresses) in systems {
         let Some(system) = addresses.first() else { continue };
@@ -194,7 +194,7 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
             registered: now < phone.until,
             blocked: blocks.drops(&protection, &addresses, phone.address),
             unreachable: phone.is_unreachable,
-            server: server.as_ref().map(|server| VpsName::new(server.id, &server.name)),
+            server: server.as_ref().map(|server| ServerName::new(server.id, &server.name)),
             system: system.to_string(),
             partition: server.as_ref().map_or(SYSTEM, |server| &server.partition).to_owned(),
         }));
@@ -217,7 +217,7 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
 fn failing(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<FailingAccount> {
     let now = host.clocks.system();
     let of_servers = query.servers.iter().flat_map(|id| {
-        let server = host.views().compute.vps(*id).map(|vps| VpsName::new(*id, &vps.profile.name));
+        let server = host.views().compute.server(*id).map(|server| ServerName::new(*id, &server.profile.name));
         let failing = sensors.calls.failing(RecordedSystem::Server(*id), now);
         failing.into_iter().map(move |own| FailingAccount { server: server.clone(), ..own })
     });

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{HostRole, Mac};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::Rejection;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ enum PeerRequest {
     Phones(PhoneQuery),
     Calls(CallQuery),
     /// What is known of the phones and trunks of some servers, and the files of some.
-    Handover(Vec<VpsId>, Vec<FilesRequest>),
+    Handover(Vec<ServerId>, Vec<FilesRequest>),
 }
 
 pub(crate) struct HealthReports {
@@ -124,7 +124,7 @@ impl HealthReports {
     pub(super) async fn handover(
         &self,
         host: HostId,
-        phones: Vec<VpsId>,
+        phones: Vec<ServerId>,
         files: Vec<FilesRequest>,
     ) -> (Vec<Exported>, Option<Vec<FilesResponse>>) {
         self.ask(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT).await.unwrap_or_default()

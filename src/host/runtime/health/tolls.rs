@@ -9,7 +9,7 @@ use engine_protocol::{EngineRequest, TollOrders};
 use engines::Client;
 use futures_util::FutureExt;
 use log_format::event::{RuleMode, SubjectKind};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use node::{Input, Observation};
 use projections::alerts::{AlertTarget, AlertKind};
@@ -36,23 +36,23 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
     let (compute, settings) = (&views.compute, views.settings.current());
     let (policy, about) = match system {
         RecordedSystem::Server(id) => {
-            let vps = compute.vps(id)?;
+            let server = compute.server(id)?;
             // The home and the format may be known here a moment before the log has them.
-            let gap = compute.toll_gap(vps, settings);
+            let gap = compute.toll_gap(server, settings);
             let policy = TollPolicy {
-                is_judged: compute.fraud_mode(&vps.profile, settings) != RuleMode::Off,
+                is_judged: compute.fraud_mode(&server.profile, settings) != RuleMode::Off,
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
-                is_restricted: vps.profile.is_home_only(),
-                stop: vps.profile.toll_stop().cloned(),
-                home: vps.profile.home_country().or_else(|| compute.home_of(Some(&vps.profile.partition))),
-                prefixes: vps.profile.trunk_prefixes().to_vec(),
+                is_restricted: server.profile.is_home_only(),
+                stop: server.profile.toll_stop().cloned(),
+                home: server.profile.home_country().or_else(|| compute.home_of(Some(&server.profile.partition))),
+                prefixes: server.profile.trunk_prefixes().to_vec(),
                 dialling: compute.dialling(id).cloned().unwrap_or_default(),
                 dismissed_at: compute.tolls_allowed_at(id),
-                always: compute.always_called(&vps.profile),
+                always: compute.always_called(&server.profile),
                 baseline: compute.call_baseline(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
             };
-            (policy, AlertTarget::server(vps))
+            (policy, AlertTarget::server(server))
         }
         RecordedSystem::Named(network) => {
             let is_judged = settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
@@ -70,7 +70,7 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
 /// What is on its way. Each server has one request to the engine service at a time.
 #[derive(Default)]
 pub(super) struct TollWork {
-    orders: BTreeMap<VpsId, (TollOrders, Option<Request>)>,
+    orders: BTreeMap<ServerId, (TollOrders, Option<Request>)>,
     reporting: Option<JoinHandle<()>>,
     problem: Option<(String, Duration)>,
 }
@@ -93,9 +93,9 @@ impl TollWork {
             reports.extend(baseline.map(|baseline| Report::CallBaseline(id, Box::new(baseline))));
             let dialling = dialling.filter(|_| views.compute.keeps_toll_stops());
             reports.extend(dialling.map(|dialling| Report::Dialling(id, Box::new(dialling))));
-            let is_due = |vps| views.compute.restriction(vps, views.settings.current()).is_some();
+            let is_due = |server| views.compute.restriction(server, views.settings.current()).is_some();
             reports
-                .extend((is_fraud && views.compute.vps(id).is_some_and(is_due)).then_some(Report::Fraud(id)));
+                .extend((is_fraud && views.compute.server(id).is_some_and(is_due)).then_some(Report::Fraud(id)));
             reports.extend(stop.map(|stop| Report::TollStop(id, Box::new(stop))));
             if orders != TollOrders::default() {
                 self.orders.entry(id).or_default().0.add(orders);
@@ -105,11 +105,11 @@ impl TollWork {
             let ended =
                 request.take_if(|request| request.is_finished()).and_then(|own| own.now_or_never()?.ok()?);
             self.problem = ended.map(|problem| (problem, now.monotonic)).or(self.problem.take());
-            let Some(vps) = views.compute.vps(*id).filter(|vps| vps.is_on) else { return false };
+            let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else { return false };
             if request.is_none() && *orders != TollOrders::default() {
-                let definition = run_config(&views.compute, &vps.profile, &vps.place.pool);
+                let definition = run_config(&views.compute, &server.profile, &server.place.pool);
                 let asked = EngineRequest::Tolls(*id, definition, Box::new(std::mem::take(orders)));
-                *request = Some(tokio::spawn(order(engines.clone(), vps.profile.name.clone(), asked)));
+                *request = Some(tokio::spawn(order(engines.clone(), server.profile.name.clone(), asked)));
             }
             request.is_some()
         });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine_protocol::{DeadConnection, EngineRequest};
 use engines::Client;
-use projections::decide::{Compute, Vps};
+use projections::decide::{Compute, Server};
 use projections::plan::resets;
 use projections::plan::servers::run_config;
 use sensors::service::Connection;
@@ -38,7 +38,7 @@ impl Waking {
     }
 
     /// The requests of the next round. The first one lets the server's resets pass again.
-    pub(super) fn requests(&self, compute: &Compute, vps: &Vps, dead: &[Connection]) -> Vec<EngineRequest> {
+    pub(super) fn requests(&self, compute: &Compute, server: &Server, dead: &[Connection]) -> Vec<EngineRequest> {
         let behind = BYTES_BEHIND.get(self.rounds % BYTES_BEHIND.len()).copied().unwrap_or(1);
         let ack = |&Connection { own, peer, sequence, acknowledged }: &Connection| DeadConnection {
             own,
@@ -48,13 +48,13 @@ impl Waking {
         };
         let wake = |some: &[Connection]| {
             EngineRequest::Wake(
-                vps.id,
-                run_config(compute, &vps.profile, &vps.place.pool),
+                server.id,
+                run_config(compute, &server.profile, &server.place.pool),
                 some.iter().map(ack).collect(),
             )
         };
-        let was_hidden = resets::hides_boot(compute, vps, !dead.is_empty());
-        let first = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(vps));
+        let was_hidden = resets::hides_boot(compute, server, !dead.is_empty());
+        let first = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(server));
         first.into_iter().chain(dead.chunks(DeadConnection::MAX).map(wake)).collect()
     }
 

@@ -262,7 +262,7 @@ fn keeps_ending(liveness: &ServerLiveness) -> bool {
 #[cfg(test)]
 mod tests {
     use engine_protocol::{RunExit, ExitCause};
-    use log_format::ids::VpsId;
+    use log_format::ids::ServerId;
 
     use super::*;
 
@@ -276,7 +276,7 @@ mod tests {
         ServerLiveness {
             pbx: None,
             memory_kills: None,
-            vps: VpsId::default(),
+            server: ServerId::default(),
             run_millis,
             pause: None,
             endings,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::escape_for_display;
-use api_types::compute::{HostLoad, HostProcess, VpsName};
+use api_types::compute::{HostLoad, HostProcess, ServerName};
 use engine_protocol::{BusiestProcesses, EngineRequest, EngineResponse};
 use engines::Client;
 use futures_util::future::join;
@@ -27,12 +27,12 @@ pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
         return load;
     };
     let (now, views) = (host.clocks.now().wall, host.views());
-    let processes = processes.into_iter().map(|(process, vps)| HostProcess {
+    let processes = processes.into_iter().map(|(process, server)| HostProcess {
         id: process.id,
         name: escape_for_display(&process.name),
         cpu_percent: f64::from(process.cpu_permille) / 10.0,
         memory_bytes: process.memory_bytes,
-        server: vps.and_then(|id| Some(VpsName::new(id, &views.compute.vps(id)?.profile.name))),
+        server: server.and_then(|id| Some(ServerName::new(id, &views.compute.server(id)?.profile.name))),
     });
     let stale_since = stale_millis.map(|millis| now.before(Duration::from_millis(millis)).into());
     HostLoad { processes: processes.collect(), stale_since, ..load }

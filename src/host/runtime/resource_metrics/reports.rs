@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use api::ports::{ResourceMetrics, HistoryStep, LatestMetrics};
-use api_types::compute::{HostLoad, VpsFigures};
+use api_types::compute::{HostLoad, ServerFigures};
 use bytes::Bytes;
 use config::Config;
 use engines::Client;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::HostRole;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use node::Now;
 use projections::decide::Rejection;
 use projections::plan::meter::OpenDays;
@@ -41,7 +41,7 @@ const LOAD_LASTS: Duration = Duration::from_secs(3_600);
 
 #[derive(Serialize, Deserialize)]
 enum PeerRequest {
-    History(VpsId, HistoryStep),
+    History(ServerId, HistoryStep),
     Load,
     Usage,
     HostHistory(HistoryStep),
@@ -98,7 +98,7 @@ impl MetricsReports {
         spawn_blocking(move || work(&mut lock(&store))).await.ok()
     }
 
-    async fn stored_history(&self, owner: String, step: HistoryStep) -> Option<Vec<VpsFigures>> {
+    async fn stored_history(&self, owner: String, step: HistoryStep) -> Option<Vec<ServerFigures>> {
         let now = self.host.clocks.now().wall;
         let reading = self.with_store(move |store| store.read(owner).points(step, now));
         let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
@@ -114,7 +114,7 @@ impl MetricsReports {
         let this = self.host.identity.host;
         let json = match request {
             Err(_) => return Some(Err("this version does not know the question".to_owned())),
-            Ok(PeerRequest::History(vps, step)) => serde_json::to_vec(&self.history(this, vps, step).await),
+            Ok(PeerRequest::History(server, step)) => serde_json::to_vec(&self.history(this, server, step).await),
             Ok(PeerRequest::HostHistory(step)) => serde_json::to_vec(&self.host_history(this, step).await),
             Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(this).await),
             Ok(PeerRequest::Memory) => serde_json::to_vec(&self.memory(this).await),
@@ -166,17 +166,17 @@ impl ResourceMetrics for MetricsReports {
         if now < at + LATEST_LASTS { latest } else { Arc::default() }
     }
 
-    fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
+    fn history(&self, host: HostId, server: ServerId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::History(vps, step), ANSWER_TIMEOUT).await;
+                return self.ask(host, PeerRequest::History(server, step), ANSWER_TIMEOUT).await;
             }
-            self.stored_history(vps.to_string(), step).await
+            self.stored_history(server.to_string(), step).await
         }
         .boxed()
     }
 
-    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
+    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
         async move {
             if host != self.host.identity.host {
                 return self.ask(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT).await;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use api::ports::HistoryStep;
-use api_types::compute::VpsFigures;
+use api_types::compute::ServerFigures;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -90,9 +90,9 @@ impl Values {
 }
 
 impl Point {
-    pub(super) fn shown(self, step: HistoryStep) -> VpsFigures {
+    pub(super) fn shown(self, step: HistoryStep) -> ServerFigures {
         let Values { cpu, memory_bytes, disk_bytes, received, sent, phones, calls } = self.values;
-        VpsFigures {
+        ServerFigures {
             at: Timestamp::from_seconds(u64::from(self.number) * u64::from(step.seconds())).into(),
             cpu_percent: cpu.map(|cpu| cpu as f64 / 100.0),
             memory_bytes,

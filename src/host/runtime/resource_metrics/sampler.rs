@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::ports::{Health, HistoryStep, LatestMetrics};
-use api_types::compute::VpsFigures;
+use api_types::compute::ServerFigures;
 use engine_protocol::{Counters, EngineRequest, EngineResponse};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use tokio::time::timeout;
 
@@ -37,7 +37,7 @@ struct Sampled {
 pub(crate) struct SamplerTask {
     shared: Arc<MetricsReports>,
     health: Arc<dyn Health>,
-    servers: BTreeMap<VpsId, Sampled>,
+    servers: BTreeMap<ServerId, Sampled>,
     /// The minute of the last sample of all servers, and the machine at that time.
     last: (Option<u32>, Machine),
     latest: LatestMetrics,
@@ -81,17 +81,17 @@ impl SamplerTask {
     fn follow_servers(&mut self) {
         let (this, views) = (self.shared.host.identity.host, self.shared.host.views());
         let mut former = std::mem::take(&mut self.servers);
-        for vps in views.compute.servers().filter(|vps| vps.place.host == this) {
-            let since = vps.condition.1;
-            let same = former.remove(&vps.id).filter(|server| server.since == since);
+        for server in views.compute.servers().filter(|server| server.place.host == this) {
+            let since = server.condition.1;
+            let same = former.remove(&server.id).filter(|server| server.since == since);
             let changed = || Sampled { since, rates: Rates::default(), early: (2, Duration::ZERO) };
-            self.servers.insert(vps.id, same.unwrap_or_else(changed));
+            self.servers.insert(server.id, same.unwrap_or_else(changed));
         }
         self.latest.servers.retain(|id, _| self.servers.contains_key(id));
     }
 
     /// Nothing if the engine service does not answer, or is too old to know the request.
-    async fn counters(&self, servers: Vec<VpsId>) -> BTreeMap<VpsId, Counters> {
+    async fn counters(&self, servers: Vec<ServerId>) -> BTreeMap<ServerId, Counters> {
         if servers.is_empty() {
             return BTreeMap::new();
         }
@@ -101,7 +101,7 @@ impl SamplerTask {
         }
     }
 
-    async fn sample(&mut self, due: Vec<VpsId>) -> Vec<(VpsId, Point)> {
+    async fn sample(&mut self, due: Vec<ServerId>) -> Vec<(ServerId, Point)> {
         let counters = self.counters(due.clone()).await;
         let (monotonic, health) = (self.shared.host.clocks.now().monotonic, self.health.own_report());
         let (minute, mut samples) = (self.last.0.unwrap_or_default(), Vec::new());
@@ -122,13 +122,13 @@ impl SamplerTask {
         samples
     }
 
-    async fn store(&mut self, samples: Vec<(VpsId, Point)>) {
+    async fn store(&mut self, samples: Vec<(ServerId, Point)>) {
         // One file that cannot be written does not keep the others from being written.
         let host = Arc::clone(&self.shared.host);
         let writing = self.shared.with_store(move |store| {
             // A late sample must not bring back the file of a server that has gone.
             let is_here =
-                |id| host.views().compute.vps(id).is_some_and(|vps| vps.place.host == host.identity.host);
+                |id| host.views().compute.server(id).is_some_and(|server| server.place.host == host.identity.host);
             let samples = samples.into_iter().filter(|(id, _)| is_here(*id));
             samples.fold(None, |failed, (id, sample)| store.record(id, sample).err().or(failed))
         });
@@ -140,7 +140,7 @@ impl SamplerTask {
     /// Processor and memory are the machine's; the other figures are the sums over its servers.
     async fn store_host(&self, number: u32) {
         let LatestMetrics { host, servers } = &self.latest;
-        let sum = |value: fn(&VpsFigures) -> Option<u64>| {
+        let sum = |value: fn(&ServerFigures) -> Option<u64>| {
             servers.values().filter_map(value).reduce(u64::saturating_add)
         };
         let values = Values {

@@ -10,7 +10,7 @@ use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use log_format::disk::{NO_LINK, leave_to_owner};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::ring::{self, History, Point, RING_BYTES, Ring};
@@ -39,9 +39,9 @@ impl Store {
     }
 
     /// The servers that have a file.
-    pub(crate) fn servers(&self) -> Vec<VpsId> {
+    pub(crate) fn servers(&self) -> Vec<ServerId> {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten().take(MAX_FILES);
-        entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect()
+        entries.filter_map(|entry| ServerId::parse(entry.file_name().to_str()?)).collect()
     }
 
     /// A ring. What cannot be read of it is a gap.
@@ -86,8 +86,8 @@ impl Store {
     }
 
     /// Adds another host's history durably, since that host may then remove its own.
-    pub(crate) fn merge(&mut self, vps: VpsId, other: &History, now: Timestamp) -> io::Result<()> {
-        let (file, mut ring) = (self.open(vps)?, Ring::empty());
+    pub(crate) fn merge(&mut self, server: ServerId, other: &History, now: Timestamp) -> io::Result<()> {
+        let (file, mut ring) = (self.open(server)?, Ring::empty());
         file.read_exact_at(&mut ring.0, 0)?;
         self.scratch.0.clone_from(&ring.0);
         ring.merge(other, now);
@@ -101,8 +101,8 @@ impl Store {
         file.sync_all()
     }
 
-    pub(crate) fn remove(&mut self, vps: VpsId) -> io::Result<()> {
-        fs::remove_file(self.path(vps))
+    pub(crate) fn remove(&mut self, server: ServerId) -> io::Result<()> {
+        fs::remove_file(self.path(server))
     }
 }
 
@@ -116,13 +116,13 @@ mod tests {
     #[test]
     fn servers_keep_their_own_samples_and_a_damaged_file_begins_again() {
         let data = std::env::temp_dir().join(format!("palisade-figures-{}", std::process::id()));
-        let [one, other] = ["1", "2"].map(|digit| VpsId::parse(&digit.repeat(32)).unwrap());
+        let [one, other] = ["1", "2"].map(|digit| ServerId::parse(&digit.repeat(32)).unwrap());
         let sample = |number, cpu| Point { number, values: Values { cpu: Some(cpu), ..Values::default() } };
         let hours =
-            |vps| Store::new(&data).read(vps).points(HistoryStep::Hour, Timestamp::from_seconds(7_000));
+            |server| Store::new(&data).read(server).points(HistoryStep::Hour, Timestamp::from_seconds(7_000));
         let mut store = Store::new(&data);
-        for (vps, minute, cpu) in [(one, 60, 10), (other, 61, 500), (one, 62, 20)] {
-            store.record(vps, sample(minute, cpu)).unwrap();
+        for (server, minute, cpu) in [(one, 60, 10), (other, 61, 500), (one, 62, 20)] {
+            store.record(server, sample(minute, cpu)).unwrap();
         }
         assert_eq!([hours(one), hours(other)], [[sample(1, 15)], [sample(1, 500)]]);
         for length in [5_000, 2 * RING_BYTES] {

@@ -13,10 +13,10 @@ use config::Config;
 use engine_protocol::{Counters, EngineRequest, EngineResponse};
 use futures_util::future::join_all;
 use log_format::event::{HostRole, SnapshotPurpose, Subject};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, UsageReport, VpsState,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, UsageReport, ServerPhase,
 };
 use projections::plan::meter::{Clocks, Meter, OpenDays, READ_EVERY, Reading};
 use serde::{Deserialize, Serialize};
@@ -109,11 +109,11 @@ impl UsageTask {
     fn pace(&self) -> (Duration, Duration) {
         let (this, views) = (self.shared.host.identity.host, self.shared.host.views());
         let compute = &views.compute;
-        let is_settled = |state| matches!(state, VpsState::Running | VpsState::Stopped | VpsState::Failed);
-        let mut own = compute.servers().filter(|vps| vps.place.host == this);
-        if own.any(|vps| !is_settled(compute.state_of(vps))) {
+        let is_settled = |state| matches!(state, ServerPhase::Running | ServerPhase::Stopped | ServerPhase::Failed);
+        let mut own = compute.servers().filter(|server| server.place.host == this);
+        if own.any(|server| !is_settled(compute.state_of(server))) {
             (READ_CHANGING_INTERVAL, READ_EVERY)
-        } else if compute.servers().any(|vps| vps.is_on) || self.meter.open.until == Timestamp::ZERO {
+        } else if compute.servers().any(|server| server.is_on) || self.meter.open.until == Timestamp::ZERO {
             (READ_EVERY, READ_EVERY)
         } else {
             (IDLE_INTERVAL, IDLE_INTERVAL)
@@ -136,7 +136,7 @@ impl UsageTask {
             return;
         }
         let own = Vec::from_iter(
-            host.views().compute.servers().filter(|vps| vps.place.host == this).map(|vps| vps.id),
+            host.views().compute.servers().filter(|server| server.place.host == this).map(|server| server.id),
         );
         let Some(counters) = self.counters(own).await else { return };
         self.report_volumes(&counters).await;
@@ -154,14 +154,14 @@ impl UsageTask {
     }
 
     /// Tells the log of one volume that is larger than its customer's quota has counted, or is no longer.
-    async fn report_volumes(&self, counters: &BTreeMap<VpsId, Counters>) {
+    async fn report_volumes(&self, counters: &BTreeMap<ServerId, Counters>) {
         let changes = {
             let compute = &self.shared.host.views().compute;
             let mut sizes =
-                counters.iter().filter_map(|(id, own)| Some((compute.vps(*id)?, own.volume_bytes?)));
+                counters.iter().filter_map(|(id, own)| Some((compute.server(*id)?, own.volume_bytes?)));
             sizes
-                .find(|(vps, bytes)| compute.is_size_unrecorded(vps, *bytes))
-                .map(|(vps, bytes)| Report::VolumeSize(vps.id, bytes))
+                .find(|(server, bytes)| compute.is_size_unrecorded(server, *bytes))
+                .map(|(server, bytes)| Report::VolumeSize(server.id, bytes))
         };
         if let Some(report) = changes {
             let command = CommandBody::compute(ComputeCommand::Report(report));
@@ -170,7 +170,7 @@ impl UsageTask {
         }
     }
 
-    async fn counters(&self, servers: Vec<VpsId>) -> Option<BTreeMap<VpsId, Counters>> {
+    async fn counters(&self, servers: Vec<ServerId>) -> Option<BTreeMap<ServerId, Counters>> {
         if servers.is_empty() {
             return Some(BTreeMap::new());
         }
@@ -244,7 +244,7 @@ impl UsageTask {
 }
 
 /// The servers of a host, and those of which it has backups or snapshots.
-fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<VpsId, Counters>) -> Vec<Reading> {
+fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<ServerId, Counters>) -> Vec<Reading> {
     let nothing = |subject| Reading {
         subject,
         counters: Counters::default(),
@@ -253,27 +253,27 @@ fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<VpsId, Counters
         phones: None,
         calls: None,
     };
-    let of_server = |(id, counters): (&VpsId, &Counters)| {
-        let vps = compute.vps(*id)?;
+    let of_server = |(id, counters): (&ServerId, &Counters)| {
+        let server = compute.server(*id)?;
         Some((
             *id,
             Reading {
                 counters: *counters,
-                memory_limit_bytes: vps.profile.memory_bytes,
-                ..nothing(vps.subject())
+                memory_limit_bytes: server.profile.memory_bytes,
+                ..nothing(server.subject())
             },
         ))
     };
     let mut readings = BTreeMap::from_iter(counters.iter().filter_map(of_server));
     for point in compute.points().filter(|point| point.place.host == host) {
-        let is_kept = compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.vps).is_some();
+        let is_kept = compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
         if matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) && !is_kept {
             let (name, partition) = (point.profile.name.clone(), point.profile.partition.clone());
             let subject = compute
-                .vps(point.vps)
-                .map_or(Subject { id: point.vps, name, partition }, |vps| vps.subject());
+                .server(point.server)
+                .map_or(Subject { id: point.server, name, partition }, |server| server.subject());
             let bytes = compute.facts(point).and_then(|facts| facts.bytes).unwrap_or(0);
-            readings.entry(point.vps).or_insert_with(|| nothing(subject)).backup_bytes += bytes;
+            readings.entry(point.server).or_insert_with(|| nothing(subject)).backup_bytes += bytes;
         }
     }
     readings.into_values().collect()

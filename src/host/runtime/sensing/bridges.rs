@@ -31,9 +31,9 @@ pub(super) struct BridgeSensor {
 /// The bridges to watch. Those with forwards come first, since no other sensor judges these.
 fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
     let own =
-        compute.forwards().map(|(vps, _)| vps).chain(compute.servers()).filter(|vps| vps.place.host == host);
+        compute.forwards().map(|(server, _)| server).chain(compute.servers()).filter(|server| server.place.host == host);
     let networks =
-        own.flat_map(|vps| compute.networks_of(&vps.profile)).filter(|network| compute.has_tunnel(network));
+        own.flat_map(|server| compute.networks_of(&server.profile)).filter(|network| compute.has_tunnel(network));
     let mut seen = BTreeSet::new();
     networks
         .map(|network| &network.bridge)

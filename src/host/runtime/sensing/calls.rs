@@ -38,7 +38,7 @@ impl RecordingSettings {
     /// `None` for a server that the log does not have.
     pub(crate) fn of(views: &ReadModels, system: RecordedSystem) -> Option<Self> {
         let RecordedSystem::Server(id) = system else { return Self::of_owner(views, system, SYSTEM) };
-        let profile = &views.compute.vps(id)?.profile;
+        let profile = &views.compute.server(id)?.profile;
         let addresses = profile.addresses().map(|assigned| assigned.address).collect();
         Some(Self { addresses, ..Self::of_owner(views, system, &profile.partition)? })
     }
@@ -283,7 +283,7 @@ impl Recordings {
             self.systems.entry(system).and_modify(|own| own.ledger.take(signal));
         }
         calls::bound_together(self.systems.values_mut().map(|own| &mut own.ledger));
-        let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.vps), own)));
+        let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.server), own)));
         calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, own)| {
             own.ledger.record_audio(audio.get(system)?, &own.settings.addresses, now);
             Some(&mut own.ledger)

@@ -9,7 +9,7 @@ use std::time::Duration;
 use engine_protocol::audio::{ServerAudio, StreamCounts};
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::Client;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use tokio::time::{sleep, timeout};
 
 use crate::runtime::locks::lock;
@@ -38,36 +38,36 @@ pub(crate) enum Calls {
 #[derive(Default)]
 pub(crate) struct Gaps {
     /// Whether a server sends RTP. It lacks the servers whose streams are not all counted.
-    sends_rtp: Mutex<BTreeMap<VpsId, bool>>,
-    failing_checks: Mutex<BTreeSet<VpsId>>,
+    sends_rtp: Mutex<BTreeMap<ServerId, bool>>,
+    failing_checks: Mutex<BTreeSet<ServerId>>,
 }
 
 impl Gaps {
     /// Takes a reading of the kernel's counters, with the addresses of each server.
     pub(crate) fn note_audio<'a>(&self, readings: impl Iterator<Item = (&'a ServerAudio, &'a [IpAddr])>) {
-        let known = readings.filter_map(|(audio, addresses)| Some((audio.vps, sends_rtp(audio, addresses)?)));
+        let known = readings.filter_map(|(audio, addresses)| Some((audio.server, sends_rtp(audio, addresses)?)));
         *lock(&self.sends_rtp) = known.collect();
     }
 
-    pub(crate) fn note_failing_checks(&self, servers: BTreeSet<VpsId>) {
+    pub(crate) fn note_failing_checks(&self, servers: BTreeSet<ServerId>) {
         *lock(&self.failing_checks) = servers;
     }
 
     /// Whether a server could stop now without cutting a call.
-    pub(crate) async fn is_idle(&self, engines: &Client, vps: VpsId, calls: Calls) -> bool {
-        let fails_check = lock(&self.failing_checks).contains(&vps);
+    pub(crate) async fn is_idle(&self, engines: &Client, server: ServerId, calls: Calls) -> bool {
+        let fails_check = lock(&self.failing_checks).contains(&server);
         match calls {
             Calls::None if !fails_check => true,
             Calls::Some if !fails_check => false,
-            Calls::None | Calls::Some | Calls::Unknown => self.sends_no_audio(engines, vps).await,
+            Calls::None | Calls::Some | Calls::Unknown => self.sends_no_audio(engines, server).await,
         }
     }
 
     /// Whether a server that fails its check may be restarted. If it sends audio, the check is
     /// wrong, or calls have outlived the part that hangs.
-    pub(crate) async fn stays_quiet(&self, engines: &Client, vps: VpsId) -> bool {
+    pub(crate) async fn stays_quiet(&self, engines: &Client, server: ServerId) -> bool {
         for _ in 0..QUIET_POLLS {
-            if !self.sends_no_audio(engines, vps).await {
+            if !self.sends_no_audio(engines, server).await {
                 return false;
             }
         }
@@ -76,20 +76,20 @@ impl Gaps {
 
     /// Where streams are not counted, a server must send less for a moment than the audio of a
     /// single call, which one with many phones seldom does.
-    async fn sends_no_audio(&self, engines: &Client, vps: VpsId) -> bool {
-        let counted = lock(&self.sends_rtp).get(&vps).copied();
+    async fn sends_no_audio(&self, engines: &Client, server: ServerId) -> bool {
+        let counted = lock(&self.sends_rtp).get(&server).copied();
         if let Some(sends) = counted {
             return !sends;
         }
-        let Some(before) = sent_bytes(engines, vps).await else { return false };
+        let Some(before) = sent_bytes(engines, server).await else { return false };
         sleep(QUIET_TIME).await;
-        sent_bytes(engines, vps).await.is_some_and(|after| after.abs_diff(before) < QUIET_BYTES)
+        sent_bytes(engines, server).await.is_some_and(|after| after.abs_diff(before) < QUIET_BYTES)
     }
 }
 
 /// `None` if the engine service does not answer. A server without a network card has sent nothing.
-async fn sent_bytes(engines: &Client, vps: VpsId) -> Option<u64> {
-    let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::Counters(vec![vps]))).await;
+async fn sent_bytes(engines: &Client, server: ServerId) -> Option<u64> {
+    let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::Counters(vec![server]))).await;
     let Ok(Ok(EngineResponse::Counters(all))) = answer else { return None };
     all.first().map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
 }
@@ -133,7 +133,7 @@ mod tests {
     fn seen(audio: &ServerAudio, fails_check: bool) -> Gaps {
         let gaps = Gaps::default();
         gaps.note_audio([(audio, [PBX].as_slice())].into_iter());
-        gaps.note_failing_checks(fails_check.then_some(audio.vps).into_iter().collect());
+        gaps.note_failing_checks(fails_check.then_some(audio.server).into_iter().collect());
         gaps
     }
 
@@ -142,7 +142,7 @@ mod tests {
     }
 
     async fn is_idle(audio: &ServerAudio, fails_check: bool, calls: Calls) -> bool {
-        seen(audio, fails_check).is_idle(&absent_engines(), audio.vps, calls).await
+        seen(audio, fails_check).is_idle(&absent_engines(), audio.server, calls).await
     }
 
     #[tokio::test]
@@ -165,7 +165,7 @@ mod tests {
         for (audio, may_restart) in
             [(stream(PBX, PHONE, 0, false), false), (stream(PHONE, PBX, 0, false), true)]
         {
-            assert_eq!(seen(&audio, true).stays_quiet(&absent_engines(), audio.vps).await, may_restart);
+            assert_eq!(seen(&audio, true).stays_quiet(&absent_engines(), audio.server).await, may_restart);
         }
     }
 

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use config::NetworkHints;
 use ipnet::IpNet;
-use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, VpsOption};
-use projections::decide::{Compute, Preset, SYSTEM, Settings, Vps};
+use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, ServerOption};
+use projections::decide::{Compute, Preset, SYSTEM, Settings, Server};
 use sensors::{Card, ForwardedPorts, Mode, Policy, SystemRules, VirtualServer};
 
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
@@ -60,15 +60,15 @@ pub(crate) struct SensorServers {
 impl SensorServers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
         let with_own_rules =
-            compute.servers_with_address().filter(|(_, vps)| vps.profile.rules != OwnRules::default());
-        let own = with_own_rules.map(|(address, vps)| {
-            let OwnRules { modes, bad_registrations_per_minute } = vps.profile.rules.clone();
+            compute.servers_with_address().filter(|(_, server)| server.profile.rules != OwnRules::default());
+        let own = with_own_rules.map(|(address, server)| {
+            let OwnRules { modes, bad_registrations_per_minute } = server.profile.rules.clone();
             let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
             (address, SystemRules { modes, bad_registrations_per_minute })
         });
         Self {
             revision: compute.revision(),
-            all: compute.servers().map(|vps| virtual_server(compute, vps)).collect(),
+            all: compute.servers().map(|server| virtual_server(compute, server)).collect(),
             decoys: compute.decoys(hosts),
             forwarded: forwarded_ports(compute),
             rules: own.collect(),
@@ -93,8 +93,8 @@ impl SensorServers {
 /// Both ends of every forward: a sensor may see a packet before or after it is rewritten.
 fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
     let mut all = Vec::new();
-    for (vps, own) in compute.forwards() {
-        let Some((_, inside)) = compute.inside_address(vps) else { continue };
+    for (server, own) in compute.forwards() {
+        let Some((_, inside)) = compute.inside_address(server) else { continue };
         for forward in &own.outside.forwards {
             let ends = [(own.outside.address, forward.ports), (inside, forward.to_ports())];
             all.extend(ends.map(|(address, ports)| ForwardedPorts {
@@ -107,24 +107,24 @@ fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
     all
 }
 
-fn virtual_server(compute: &Compute, vps: &Vps) -> VirtualServer {
-    let partition = &vps.profile.partition;
+fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
+    let partition = &server.profile.partition;
     let card = |nic: &Nic| {
         let networks = || nic.addresses.iter().filter_map(|own| compute.network(&own.network));
         let is_chosen = partition != SYSTEM && networks().any(|network| network.partition == *partition);
         let own = networks().filter(|network| network.partition == *partition).map(|network| network.range);
         Card { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
     };
-    let allowed = VpsOption::allowed_addresses(&vps.profile.options).into_iter().flat_map(|all| &all.0);
+    let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
     let ranges = allowed.filter_map(|allowed| match allowed {
         AllowedAddress::Range(range) => Some(*range),
         AllowedAddress::Mac(_) => None,
     });
     VirtualServer {
         partition: partition.clone(),
-        addresses: compute.sending_addresses(vps).collect(),
+        addresses: compute.sending_addresses(server).collect(),
         allowed: ranges.collect(),
-        cards: vps.profile.nics.iter().map(card).collect(),
+        cards: server.profile.nics.iter().map(card).collect(),
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use anyhow::bail;
 use config::{Config, SensorConfig};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::outcomes::Part;
 use log_format::time::Timestamp;
 use projections::host_status::SensorStatus;
@@ -149,7 +149,7 @@ impl SensorState {
     }
 
     /// Takes over what its former host knew of a server that has come here.
-    pub(crate) fn import(&self, host: &HostHandle, server: VpsId, arrival: Arrival, bytes: &[u8]) {
+    pub(crate) fn import(&self, host: &HostHandle, server: ServerId, arrival: Arrival, bytes: &[u8]) {
         self.service.follow(host);
         self.service.tracker().import(server, arrival, bytes, host.clocks.now().wall);
     }

@@ -66,12 +66,12 @@ impl ServiceState {
         // Held until the tracker has the list: an older list would make it forget a server that has
         // just come.
         let views = host.views();
-        let own = views.compute.servers().filter(|vps| vps.place.host == host.identity.host);
-        let servers = Vec::from_iter(own.map(|vps| TrackedServer {
-            id: vps.id,
-            partition: vps.profile.partition.clone(),
-            addresses: vps.profile.addresses().map(|own| own.address).collect(),
-            created_here: vps.former_place.is_none().then_some(vps.created_at),
+        let own = views.compute.servers().filter(|server| server.place.host == host.identity.host);
+        let servers = Vec::from_iter(own.map(|server| TrackedServer {
+            id: server.id,
+            partition: server.profile.partition.clone(),
+            addresses: server.profile.addresses().map(|own| own.address).collect(),
+            created_here: server.former_place.is_none().then_some(server.created_at),
         }));
         let named = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));
         self.tracker().follow(&servers, &named, host.clocks.now().wall);

@@ -8,8 +8,8 @@ use crate::support::{wait_for, wait_until};
 impl AlertFixture {
     fn wait_until_it_runs_on(&self, name: &str, host: &str) {
         wait_for(DEADLINES, &format!("{name} runs on {host}"), || {
-            let vps = self.lab.vps(name);
-            vps["state"] == "running" && vps["host"]["name"] == host && vps["task"].is_null()
+            let server = self.lab.server(name);
+            server["state"] == "running" && server["host"]["name"] == host && server["task"].is_null()
         });
     }
 }

@@ -28,7 +28,7 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     let alert = site.tells_of(&dead);
     let text = alert["text"].as_str().unwrap();
     assert!(text.contains("pbx1") && text.contains("acme"), "{text}");
-    assert_eq!(site.lab.vps("pbx1")["service"]["state"], "unknown");
+    assert_eq!(site.lab.server("pbx1")["service"]["state"], "unknown");
     site.lab.revive(Host2);
     site.ends(&dead);
     site.wait_for_state("pbx1", "running");

@@ -104,7 +104,7 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
 
     let paused = [("server-paused", "vm")];
     assert_eq!(site.tells_of(&paused)["text"], "vm is paused, since its pool qcow2 is full");
-    assert_eq!(site.lab.vps("vm")["state"], "paused");
+    assert_eq!(site.lab.server("vm")["state"], "paused");
     fs::remove_file(others).unwrap();
     site.ends(&paused);
     assert_eq!(site.kinds_about("vm"), ["server-paused"]);

@@ -18,7 +18,7 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
     site.run("server add pbx2 --template registrar --grace 1 --check sip --restart-when-silent on");
     site.run("server add web --grace 1");
     site.lab.register_at("10.77.0.20");
-    let is_asked = |name| site.lab.vps(name)["service"]["state"] == "answering";
+    let is_asked = |name| site.lab.server(name)["service"]["state"] == "answering";
     wait_for(DEADLINES, "both answer", || is_asked("pbx1") && is_asked("pbx2"));
     site.run("server restart pbx1");
     site.wait_for_state("pbx1", "running");
@@ -28,7 +28,7 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
     }
     let silent = [("server-silent", "pbx2"), ("server-silent", "pbx1")];
     let alert = site.tells_of(&silent[1..]);
-    let frozen = site.lab.vps("pbx1");
+    let frozen = site.lab.server("pbx1");
     assert_eq!([&frozen["state"], &frozen["service"]["state"]], ["not_answering", "silent"]);
     let id = alert["id"].as_str().unwrap();
     site.run(&format!("alerts silence {id} --for 2h"));
@@ -40,7 +40,7 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
 
     assert_eq!([false, true].map(|has_ended| site.mails_about(&alert, has_ended)), [1, 1]);
     assert_eq!(site.kinds_about("pbx1"), ["server-silent"]);
-    let web = site.lab.vps("web");
+    let web = site.lab.server("web");
     assert_eq!([&web["state"], &web["service"]["state"]], ["running", "unknown"]);
     assert!(site.kinds_about("web").is_empty());
 }
@@ -86,7 +86,7 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
         ("server-keeps-ending", "broken"),
     ];
     assert!(site.tells_of(&all)["text"].as_str().unwrap().ends_with("exit code 7"));
-    let broken = site.lab.vps("broken");
+    let broken = site.lab.server("broken");
     assert!(broken["state"] == "keeps_ending" && Some(2) <= broken["endings"]["count"].as_u64(), "{broken}");
     assert!(broken["endings"]["last_output"].to_string().contains("set DB_PASSWORD"), "{broken}");
 

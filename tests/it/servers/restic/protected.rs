@@ -78,7 +78,7 @@ fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
     assert_eq!(fs::read_dir(server.folder.join("index")).unwrap().count(), 3, "no pruning has added files");
 
     lab.run("readiness defaults --prove-every 1m");
-    wait_for(4, "a backup is proven", || lab.vps("pbx1")["safety"]["backup_proven_at"].is_string());
+    wait_for(4, "a backup is proven", || lab.server("pbx1")["safety"]["backup_proven_at"].is_string());
     let shown = ["backup dataset list", "backup list", "readiness", "alerts"]
         .map(|line| lab.attempt(Host1, line).1)
         .concat();

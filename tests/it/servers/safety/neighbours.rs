@@ -44,16 +44,16 @@ struct Guest {
 impl Guest {
     fn create(lab: &Lab, name: &str, partition: &str, place: DemoNamespace) -> Self {
         lab.run(&format!("server add {name} --customer {partition} --on {place} --memory 64M --grace 1"));
-        let vps = lab.vps(name);
+        let server = lab.server(name);
         let folder = lab.cluster.data(place).with_file_name("data-engines/servers");
-        let monitor = fs::read_to_string(folder.join(vps["id"].as_str().unwrap()).join("pid")).unwrap();
+        let monitor = fs::read_to_string(folder.join(server["id"].as_str().unwrap()).join("pid")).unwrap();
         let mut init = None;
         wait_until("the container has its first process", || {
             init = init_below(monitor.trim());
             init.is_some()
         });
         let network = format!("--net=/proc/{}/ns/net", init.unwrap());
-        Self { address: vps["address"].as_str().unwrap().to_owned(), network }
+        Self { address: server["address"].as_str().unwrap().to_owned(), network }
     }
 
     fn registrar(&self) -> Registrar {

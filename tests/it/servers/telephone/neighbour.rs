@@ -55,7 +55,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     assert!(said.contains("the disk is full"), "{said}");
     // A machine's processes are its own kernel's, and under emulation they end as fast as they start.
     assert!(is_machine || said.contains("no further process starts"), "{said}");
-    let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.vps("pbx")["mac"].as_str().unwrap().to_owned()];
+    let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.server("pbx")["mac"].as_str().unwrap().to_owned()];
     wait("the neighbour's claims are shown", || {
         let shown = lab.run("server show neighbour");
         claims.iter().all(|claim| shown.contains(&format!("server set neighbour --allow-address {claim}")))
@@ -96,7 +96,7 @@ fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
 /// Runs the neighbour's script, and returns what it has printed.
 fn do_the_worst(lab: &Lab, is_machine: bool) -> String {
     let sink = TcpListener::bind((Office.ipv4().unwrap(), 0)).unwrap();
-    let (address, mac) = (sink.local_addr().unwrap(), lab.vps("pbx")["mac"].clone());
+    let (address, mac) = (sink.local_addr().unwrap(), lab.server("pbx")["mac"].clone());
     let flood = thread::spawn(move || io::copy(&mut sink.accept()?.0, &mut io::sink()));
     let script = format!(
         "LASTS={} FILE={} SINK={} PORT={} IPV4={PBX} IPV6={PBX_IPV6} MAC={mac}\n{SCRIPT}",

@@ -22,7 +22,7 @@ fn lab_with(test: &str, template: &str) -> Option<Lab> {
     lab.add_pools("4G");
     lab.fetch_template(template);
     lab.run(&format!("server add pbx --template {template} --address {PBX} --host host1"));
-    wait("it answers", || lab.vps("pbx")["service"]["state"] == "answering");
+    wait("it answers", || lab.server("pbx")["service"]["state"] == "answering");
     Some(lab)
 }
 

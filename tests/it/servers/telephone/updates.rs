@@ -105,7 +105,7 @@ fn update_badly(lab: &Lab) {
     wait("an alert tells of it", || {
         lab.items("/alerts").iter().any(|alert| alert["kind"] == "update-failed")
     });
-    wait("the first server answers", || lab.vps("pbx")["service"]["state"] == "answering");
+    wait("the first server answers", || lab.server("pbx")["service"]["state"] == "answering");
     ring_a_phone(lab, Host1);
     for call in calls {
         call.hears_its_echo();

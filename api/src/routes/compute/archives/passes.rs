@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use api_types::compute::{MovedIn, TaskState, VpsTaskStarted};
+use api_types::compute::{MovedIn, TaskState, StartedTask};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, ImportResult};
 use http::StatusCode;
-use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, VpsSpec};
-use log_format::ids::VpsId;
-use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYSTEM, VpsChange};
+use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, ServerSpec};
+use log_format::ids::ServerId;
+use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYSTEM, ServerChange};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -33,8 +33,8 @@ const FIRST_LABEL: &str = "moved-in";
 const TASK_WAIT: Duration = Duration::from_secs(120);
 
 /// The settings of a machine that moves in, before its files say more.
-pub(super) fn spec_of_machine(name: String) -> VpsSpec {
-    VpsSpec {
+pub(super) fn spec_of_machine(name: String) -> ServerSpec {
+    ServerSpec {
         name,
         partition: SYSTEM.to_owned(),
         engine: EngineKind::Lxc,
@@ -60,7 +60,7 @@ pub(super) struct Choices {
 struct CommandSequence<'a> {
     app: &'a App,
     write: IdempotentWrite,
-    vps: VpsId,
+    server: ServerId,
 }
 
 impl CommandSequence<'_> {
@@ -69,12 +69,12 @@ impl CommandSequence<'_> {
         write.submit(&self.app.ports, CommandBody::compute(command)).await.map(drop)
     }
 
-    async fn change(&self, name: &str, change: VpsChange) -> Result<(), ApiError> {
-        self.submit(name, ComputeCommand::Change(self.vps, change, Vec::new())).await
+    async fn change(&self, name: &str, change: ServerChange) -> Result<(), ApiError> {
+        self.submit(name, ComputeCommand::Change(self.server, change, Vec::new())).await
     }
 
     async fn snapshot(&self, label: &str) -> Result<(), ApiError> {
-        let command = ComputeCommand::Snapshot(self.vps, label.to_owned());
+        let command = ComputeCommand::Snapshot(self.server, label.to_owned());
         let started = start_task(self.app, &self.write.part_named(b"snapshot"), command).await?;
         let ended = await_task(self.app, started, TASK_WAIT).await;
         let failed = || {
@@ -86,7 +86,7 @@ impl CommandSequence<'_> {
     /// Returns the task.
     async fn start_test_boot(&self) -> Result<Option<String>, ApiError> {
         self.snapshot(FIRST_LABEL).await?;
-        let point = self.app.ports.reads.views().compute.labelled(self.vps, FIRST_LABEL).map(|own| own.id);
+        let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|own| own.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
         Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::RestoreTest(point))
             .await?
@@ -98,18 +98,18 @@ impl CommandSequence<'_> {
         let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
         if let (None, Some(former)) = (wanted.address, arrival.address) {
             let request = NicRequest { address: Some(former), ..wanted.clone() };
-            let given = self.submit("former address", ComputeCommand::AddAddress(self.vps, request)).await;
+            let given = self.submit("former address", ComputeCommand::AddAddress(self.server, request)).await;
             has_former = given.is_ok();
             notes.extend(refusal(&format!("it has not got its old address {former}"), given));
         }
         if wanted.address.is_none() && !has_former {
             // Unlike the former address, which the old machine still has, this one must be silent.
-            let command = CommandBody::compute(ComputeCommand::AddAddress(self.vps, wanted.clone()));
+            let command = CommandBody::compute(ComputeCommand::AddAddress(self.server, wanted.clone()));
             let given = probes::submit(self.app, &self.write.part_named(b"address"), command).await;
             notes.extend(refusal("it has no address", given));
         }
         if has_former && wanted.mac.is_none() && arrival.mac.is_some() {
-            let given = self.change("mac", VpsChange { mac: arrival.mac, ..VpsChange::default() }).await;
+            let given = self.change("mac", ServerChange { mac: arrival.mac, ..ServerChange::default() }).await;
             notes.extend(refusal("it has not got its old MAC address", given));
         }
     }
@@ -130,42 +130,42 @@ fn shown(arrival: &ImportResult) -> MovedIn {
 /// by now, so each refusal becomes a note.
 pub(super) async fn settle(
     (app, write): (&App, IdempotentWrite),
-    started: VpsTaskStarted,
+    started: StartedTask,
     arrival: &ImportResult,
     Choices { card, has_memory }: Choices,
-) -> VpsTaskStarted {
+) -> StartedTask {
     let (started, mut moved) = (await_task(app, started, TASK_WAIT).await, shown(arrival));
-    let Some(vps) = started.vps.as_deref().and_then(VpsId::parse) else { return started };
-    let steps = CommandSequence { app, write, vps };
+    let Some(server) = started.server.as_deref().and_then(ServerId::parse) else { return started };
+    let steps = CommandSequence { app, write, server };
     if let Some(wanted) = card {
         steps.give_card(wanted, arrival, &mut moved.notes).await;
     }
     if !has_memory && arrival.memory_bytes.is_some() {
-        let change = VpsChange { memory_bytes: arrival.memory_bytes, ..VpsChange::default() };
+        let change = ServerChange { memory_bytes: arrival.memory_bytes, ..ServerChange::default() };
         moved.notes.extend(refusal("it has not got its old memory", steps.change("memory", change).await));
     }
     let test_boot = steps.start_test_boot().await;
     moved.test_boot = test_boot.as_ref().ok().cloned().flatten();
     moved.notes.extend(refusal("it got no restore test", test_boot));
-    VpsTaskStarted { moved_in: Some(moved), ..started }
+    StartedTask { moved_in: Some(moved), ..started }
 }
 
 /// Refuses a server that takes no pass. Returns the label for a snapshot of what it has written
 /// itself, if it has run and lacks that snapshot.
-fn check_server(app: &App, id: VpsId) -> Result<Option<String>, ApiError> {
+fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
-    let vps = compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-    let name = &vps.profile.name;
-    let detail = if vps.profile.origin != ImportResult::ORIGIN {
+    let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    let name = &server.profile.name;
+    let detail = if server.profile.origin != ImportResult::ORIGIN {
         format!("{name} has not moved in from a machine, so it takes no second pass; import under a new name")
-    } else if vps.is_on {
+    } else if server.is_on {
         format!(
             "{name} is switched on, and a pass replaces its files; run `palisade server stop {name}` first"
         )
     } else {
-        let label = format!("before-pass-{}", Duration::from_nanos(vps.condition.1.nanos()).as_secs());
+        let label = format!("before-pass-{}", Duration::from_nanos(server.condition.1.nanos()).as_secs());
         return Ok(
-            Some(label).filter(|label| vps.last_stop.is_some() && compute.labelled(id, label).is_none())
+            Some(label).filter(|label| server.last_stop.is_some() && compute.labelled(id, label).is_none())
         );
     };
     Err(ApiError::new(Code::Refused, detail))
@@ -173,9 +173,9 @@ fn check_server(app: &App, id: VpsId) -> Result<Option<String>, ApiError> {
 
 pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
-    check_server(&visit.app, visit.vps())?;
+    check_server(&visit.app, visit.server())?;
     let access = GuestAccess::Download { path: "/".to_owned(), point: None };
-    let session = visit.enter(access, SessionRequest::Archive(ArchiveSession::List(visit.vps()))).await?;
+    let session = visit.enter(access, SessionRequest::Archive(ArchiveSession::List(visit.server()))).await?;
     attachment(visit, session, call.request.connection.disconnect, "files").await
 }
 
@@ -189,14 +189,14 @@ struct PassQuery {
 pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
     let PassQuery { changes: has_changes } = call.query()?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let (vps, label) = (visit.vps(), check_server(&visit.app, visit.vps())?);
+    let (server, label) = (visit.server(), check_server(&visit.app, visit.server())?);
     if let Some(label) = &label {
-        CommandSequence { app: &visit.app, write: call.write()?, vps }.snapshot(label).await?;
+        CommandSequence { app: &visit.app, write: call.write()?, server }.snapshot(label).await?;
     }
     visit.record(GuestAccess::Upload { path: "/".to_owned() }).await?;
     let mut parts = call.request.body.take_parts();
-    let disk_bytes = visit.app.ports.reads.views().compute.pass_limit(vps);
-    let request = ArchiveSession::Pass { vps, has_changes, disk_bytes };
+    let disk_bytes = visit.app.ports.reads.views().compute.pass_limit(server);
+    let request = ArchiveSession::Pass { server, has_changes, disk_bytes };
     let arrival = send_archive(&visit, request, &mut parts).await;
     if arrival.is_err() {
         discard_rest(parts);

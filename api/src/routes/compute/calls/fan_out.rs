@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_types::Time;
-use api_types::compute::{CallGap, CallGapCode, CallState, QualitySeries, VpsName};
+use api_types::compute::{CallGap, CallGapCode, CallState, QualitySeries, ServerName};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{
     CommandBody, ComputeCommand, FormerCalls, HostState, RecordedSystem, Refused, Rights, SYSTEM,
 };
@@ -20,7 +20,7 @@ use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
 use crate::ports::{CallAnswer, CallQuery, CallQuestion};
 use crate::routes::call::Call;
-use crate::routes::compute::find_vps;
+use crate::routes::compute::find_server;
 use crate::routes::compute::phones::answering_hosts;
 
 /// One audit record stands for a caller's readings of a system for so long.
@@ -33,7 +33,7 @@ const MAX_ASKED: usize = 201;
 
 /// The system that a request names; neither: all that the caller may see.
 pub(super) struct Scope {
-    pub(super) vps: Option<String>,
+    pub(super) server: Option<String>,
     pub(super) system: Option<String>,
 }
 
@@ -42,23 +42,23 @@ type Systems = Vec<(RecordedSystem, String)>;
 impl Scope {
     fn systems(&self, views: &ReadModels, rights: &Rights, is_list: bool) -> Result<Systems, ApiError> {
         let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.reaches(SYSTEM));
-        let servers = views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
+        let servers = views.compute.servers().filter(|server| rights.reaches(&server.profile.partition));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server =
-            |vps: &projections::decide::Vps| (RecordedSystem::Server(vps.id), vps.profile.partition.clone());
+            |server: &projections::decide::Server| (RecordedSystem::Server(server.id), server.profile.partition.clone());
         let former = || views.compute.former_calls().filter(|calls| rights.reaches(calls.partition));
         let of_former =
-            |calls: FormerCalls<'_>| (RecordedSystem::Server(calls.vps), calls.partition.to_owned());
-        match (&self.vps, &self.system) {
+            |calls: FormerCalls<'_>| (RecordedSystem::Server(calls.server), calls.partition.to_owned());
+        match (&self.server, &self.system) {
             (Some(typed), None) => {
                 let is_meant =
-                    |calls: &FormerCalls<'_>| calls.name == typed || VpsId::parse(typed) == Some(calls.vps);
-                let id = find_vps(views, rights, typed)
-                    .or_else(|unknown| former().find(is_meant).map(|calls| calls.vps).ok_or(unknown))?;
-                let present = { servers }.find(|vps| vps.id == id).map(of_server);
+                    |calls: &FormerCalls<'_>| calls.name == typed || ServerId::parse(typed) == Some(calls.server);
+                let id = find_server(views, rights, typed)
+                    .or_else(|unknown| former().find(is_meant).map(|calls| calls.server).ok_or(unknown))?;
+                let present = { servers }.find(|server| server.id == id).map(of_server);
                 Ok(present
                     .into_iter()
-                    .chain(former().filter(|calls| calls.vps == id).map(of_former))
+                    .chain(former().filter(|calls| calls.server == id).map(of_former))
                     .collect())
             }
             (None, Some(typed)) => {
@@ -67,7 +67,7 @@ impl Scope {
                 let wanted = parse_network("system", typed)
                     .map_err(|_| ApiError::invalid_parameter("system", advice()))?;
                 let server =
-                    { servers }.find(|vps| vps.profile.addresses().any(|own| wanted == own.address.into()));
+                    { servers }.find(|server| server.profile.addresses().any(|own| wanted == own.address.into()));
                 let narrowest =
                     named.filter(|network| network.contains(&wanted)).max_by_key(ipnet::IpNet::prefix_len);
                 let found = server.map(of_server).or(narrowest.map(of_network));
@@ -97,11 +97,11 @@ fn by_host(
         RecordedSystem::Server(id) if views.compute.has_changed_hands(id) => {
             views.compute.host(host).is_some()
         }
-        RecordedSystem::Server(id) => views.compute.vps(id).is_some_and(|vps| {
-            vps.place.host == host
-                || (vps.former_place.is_some() && views.compute.host(host).is_some())
-                || (!is_answering(vps.place.host)
-                    && views.compute.recoveries(vps).any(|own| own.host == host))
+        RecordedSystem::Server(id) => views.compute.server(id).is_some_and(|server| {
+            server.place.host == host
+                || (server.former_place.is_some() && views.compute.host(host).is_some())
+                || (!is_answering(server.place.host)
+                    && views.compute.recoveries(server).any(|own| own.host == host))
         }),
         RecordedSystem::Named(_) => true,
     };
@@ -139,7 +139,7 @@ pub(super) async fn ask(
         {
             BTreeSet::new()
         }
-        Scope { vps: None, system: None } => all.calls.iter().map(|(system, _)| *system).collect(),
+        Scope { server: None, system: None } => all.calls.iter().map(|(system, _)| *system).collect(),
         _ => systems.into_iter().map(|(system, _)| system).collect(),
     };
     record(call, read, has_messages).await.map(|()| all)
@@ -197,17 +197,17 @@ async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &Cal
 
 fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
     match system {
-        RecordedSystem::Server(id) => views.compute.vps(id).map(|vps| vps.place.host),
+        RecordedSystem::Server(id) => views.compute.server(id).map(|server| server.place.host),
         RecordedSystem::Named(_) => None,
     }
 }
 
 /// A former owner does not learn what the next one calls the server.
-fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: VpsId) -> Option<&'a str> {
-    let present = views.compute.vps(id).filter(|vps| rights.reaches(&vps.profile.partition));
+fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
+    let present = views.compute.server(id).filter(|server| rights.reaches(&server.profile.partition));
     let former =
-        || views.compute.former_calls().find(|calls| calls.vps == id && rights.reaches(calls.partition));
-    present.map(|vps| vps.profile.name.as_str()).or_else(|| former().map(|calls| calls.name))
+        || views.compute.former_calls().find(|calls| calls.server == id && rights.reaches(calls.partition));
+    present.map(|server| server.profile.name.as_str()).or_else(|| former().map(|calls| calls.name))
 }
 
 /// One gap for each lost host, from the earliest of its times to the latest.
@@ -234,7 +234,7 @@ fn merge(
         let CallAnswer { calls, messages, more, series, .. } = answer.unwrap_or_default();
         for (system, mut call) in calls {
             if let RecordedSystem::Server(id) = system {
-                call.server = name_for(views, rights, id).map(|name| VpsName::new(id, name));
+                call.server = name_for(views, rights, id).map(|name| ServerName::new(id, name));
                 let rank = (call.state != CallState::Unknown, host_of(views, system) == Some(host));
                 let known = copies.entry((system, call.id.clone())).or_insert_with(|| (rank, call.clone()));
                 if known.0 < rank {

@@ -94,6 +94,6 @@ pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
 }
 
 pub(super) async fn allow_calls(mut call: Call) -> Result<Response, ApiError> {
-    let id = call.vps().await?;
+    let id = call.server().await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::AllowTolls(id)).await
 }

@@ -6,7 +6,7 @@ use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, Ta
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, JobKind, RecoveryPoint, Privilege, SourceState, Text};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, Expiry, Job, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
 };
@@ -24,9 +24,9 @@ use crate::routes::route::Route;
 use crate::write::IdempotentWrite;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/sites/{site}/drill", |call| Box::pin(drill(call))).may(Privilege::VpsEdit),
-    Route::post("/sites/{site}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
-    Route::post("/sites/{site}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
+    Route::post("/sites/{site}/drill", |call| Box::pin(drill(call))).may(Privilege::ServerEdit),
+    Route::post("/sites/{site}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover),
+    Route::post("/sites/{site}/failback", |call| Box::pin(fail_back(call))).may(Privilege::ServerTakeover),
 ];
 
 /// How long the allowlist of a source applies here after a takeover: 30 days.
@@ -34,28 +34,28 @@ const ALLOWED_SECONDS: u64 = 30 * 86_400;
 
 /// The servers that a request names, each with its name.
 struct SelectedServers {
-    servers: Vec<(String, VpsId)>,
+    servers: Vec<(String, ServerId)>,
     /// Whether one server was named, so that its refusal is the request's.
     is_single: bool,
 }
 
 /// Chooses among the servers in `known`. Of several with one name, the last one is meant.
 /// `lack` says what is wrong with another name.
-fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, reason: &str) -> Result<SelectedServers, ApiError> {
-    if form.all != form.vps.is_empty() {
+fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &str) -> Result<SelectedServers, ApiError> {
+    if form.all != form.servers.is_empty() {
         return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
     }
     let find = |typed: &String| {
-        let found = known.iter().rfind(|(name, id)| name == typed || VpsId::parse(typed) == Some(*id));
+        let found = known.iter().rfind(|(name, id)| name == typed || ServerId::parse(typed) == Some(*id));
         let missing = || Refused::Conflict("not_at_site", format!("{} {reason}", quoted(typed)));
         found.cloned().ok_or_else(missing)
     };
     let names = Vec::from_iter(known.iter().map(|(name, _)| name.clone()));
-    let named = if form.all { &names } else { &form.vps };
+    let named = if form.all { &names } else { &form.servers };
     let mut servers: Vec<_> = named.iter().map(find).collect::<Result<_, _>>()?;
     servers.sort();
     servers.dedup();
-    Ok(SelectedServers { servers, is_single: form.vps.len() == 1 })
+    Ok(SelectedServers { servers, is_single: form.servers.len() == 1 })
 }
 
 /// Chooses among the servers of which this cluster keeps recovery points for a source.
@@ -69,15 +69,15 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<S
     let mut newest =
         Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
     let is_deleted = |id| views.compute.reason_to_leave_out(id) == Some(SourceState::Deleted);
-    newest.sort_by_key(|point| (!is_deleted(point.vps), point.taken_at));
-    let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.vps));
+    newest.sort_by_key(|point| (!is_deleted(point.server), point.taken_at));
+    let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.server));
     choose(form, known.collect(), &format!("has no recovery point here; see `palisade site points {site}`"))
 }
 
 async fn start_for_each(
     (app, write): (Arc<App>, IdempotentWrite),
     chosen: &SelectedServers,
-    next: impl Fn(&Compute, VpsId) -> Result<ServerAction, ApiError>,
+    next: impl Fn(&Compute, ServerId) -> Result<ServerAction, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
     let mut each = TaskPerServer::begin(Arc::clone(&app), write).await;
     for (name, id) in &chosen.servers {
@@ -92,8 +92,8 @@ async fn start_for_each(
 }
 
 /// Follows the server's open task that `does_it` selects, or else submits the command.
-fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: RemoteCommand) -> ServerAction {
-    let open = compute.open_jobs().find(|job| job.vps() == Some(id) && does_it(job));
+fn follow_or(compute: &Compute, id: ServerId, does_it: fn(&Job) -> bool, command: RemoteCommand) -> ServerAction {
+    let open = compute.open_jobs().find(|job| job.server() == Some(id) && does_it(job));
     open.map_or_else(|| ServerAction::Submit(Box::new(ComputeCommand::Remote(command))), |job| ServerAction::Follow(job.id))
 }
 
@@ -116,10 +116,10 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
-    let PostSiteTakeover { vps, all, source_is_off, point } = call.json().await?;
+    let PostSiteTakeover { servers, all, source_is_off, point } = call.json().await?;
     call.catch_up_with_log().await;
-    call.rights()?.require(Privilege::VpsTakeoverForce)?;
-    let chosen = choose_of_source(&PostSiteServers { vps, all, to: None }, &call, "takeover")?;
+    call.rights()?.require(Privilege::ServerTakeoverForce)?;
+    let chosen = choose_of_source(&PostSiteServers { servers, all, to: None }, &call, "takeover")?;
     if !source_is_off {
         let advice = "confirm that the servers do not run at the source, or else each runs twice";
         return Err(ApiError::invalid_field("source_is_off", advice));
@@ -132,7 +132,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     }
     let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
     let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
-        if let Some(state) = compute.reason_to_leave_out(id).filter(|_| all && compute.vps(id).is_none()) {
+        if let Some(state) = compute.reason_to_leave_out(id).filter(|_| all && compute.server(id).is_none()) {
             return Ok(ServerAction::LeftOut(format!(
                 "it is {} at {site}; name it to start it all the same",
                 state.name()
@@ -152,13 +152,13 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
-    let change = |id: VpsId| {
-        let restored = compute.jobs().filter(|job| job.vps() == Some(id)).filter_map(|job| {
+    let change = |id: ServerId| {
+        let restored = compute.jobs().filter(|job| job.server() == Some(id)).filter_map(|job| {
             if let JobKind::Restore { point, .. } = job.work { Some((job.started_at, point)) } else { None }
         });
         let (_, from) = restored.max()?;
         let point: &RecoveryPoint = compute.points_from_site(id).find(|point| point.id == from)?;
-        takeover_change(&compute.spec_at_source(point), compute.vps(id)?)
+        takeover_change(&compute.spec_at_source(point), compute.server(id)?)
     };
     chosen.servers.iter().filter_map(|(_, id)| change(*id)).collect()
 }
@@ -212,7 +212,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         let compute = &app.ports.reads.views().compute;
         let is_there = |id| compute.taken_over_by(id).is_some_and(|away| away.site == site);
         let known =
-            compute.servers().filter(|vps| is_there(vps.id)).map(|vps| (vps.profile.name.clone(), vps.id));
+            compute.servers().filter(|server| is_there(server.id)).map(|server| (server.profile.name.clone(), server.id));
         choose(
             &form,
             known.collect(),
@@ -224,7 +224,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         // A failback whose host has fallen silent gives way to another one.
         let is_stuck = compute
             .open_jobs()
-            .any(|job| job.vps() == Some(id) && job.is_replacing_volume() && compute.is_away(job.at.host));
+            .any(|job| job.server() == Some(id) && job.is_replacing_volume() && compute.is_away(job.at.host));
         Ok(follow_or(compute, id, if is_stuck { |_| false } else { Job::is_failback }, command))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)

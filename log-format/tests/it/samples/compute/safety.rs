@@ -5,34 +5,34 @@ use super::*;
 /// The kinds and variants of level 16.
 pub(super) fn sequences() -> Vec<Event> {
     let (before, site) = (profile(BackupExclusion::Never), || "offsite".to_owned());
-    let after = VpsSpec { options: vec![VpsOption::Trunks(Trunks::Off)], ..before.clone() };
+    let after = ServerSpec { options: vec![ServerOption::Trunks(Trunks::Off)], ..before.clone() };
     let settings = SettingsAtSource {
         name: before.name.clone(),
         customer: "acme".to_owned(),
         nics: before.nics.clone(),
         trunks: Trunks::On,
-        ancestor: VpsId::new([0xe5; 16]),
+        ancestor: ServerId::new([0xe5; 16]),
     };
     let told = SourceState::ALL.map(|state| {
         let settings = (state != SourceState::Deleted).then(|| settings.clone());
         let is_stopped_here = state == SourceState::Suspended;
-        SourceServerSet { site: site(), vps: VPS, state, settings, is_stopped_here }.into()
+        SourceServerSet { site: site(), server: SERVER, state, settings, is_stopped_here }.into()
     });
     let others = [
-        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        ServerChanged { server: SERVER, after, before, is_live: false }.into(),
         PowerAtSiteSet { site: site(), subject: subject(), is_on: false }.into(),
-        VpsImported { subject: subject(), original: settings.ancestor }.into(),
+        ServerImported { subject: subject(), original: settings.ancestor }.into(),
         LimitsImposed {
             partition: "acme".to_owned(),
-            vps: Some(VPS),
-            limits: vec![VpsOption::Io(5)],
+            server: Some(SERVER),
+            limits: vec![ServerOption::Io(5)],
             grace_seconds: Some(90),
         }
         .into(),
         JobCharged { job: JOB }.into(),
         JobStepDone { job: JOB, step: Step::Snapshot, output: Output::Measured(1 << 30) }.into(),
         VolumeMeasured { subject: subject(), bytes: 1 << 30 }.into(),
-        ServerRemembered { vps: VPS, profile: profile(BackupExclusion::Never) }.into(),
+        ServerRemembered { server: SERVER, profile: profile(BackupExclusion::Never) }.into(),
         BillingZoneSet { time_zone: "Europe/Berlin".to_owned() }.into(),
         FaultObserved { host: HostId::new(2), fault: HostFault::Stalled, seconds: Some(15) }.into(),
         FaultObserved { host: HostId::new(2), fault: HostFault::Uplink("lan".to_owned()), seconds: Some(0) }
@@ -56,7 +56,7 @@ pub(super) fn sequences() -> Vec<Event> {
 
 /// The defaults, a server's own settings for them, and routine copies.
 fn safety() -> Vec<Event> {
-    let (before, others) = (profile(BackupExclusion::Never), || OtherServers(vec![VpsId::new([0xe5; 16])]));
+    let (before, others) = (profile(BackupExclusion::Never), || OtherServers(vec![ServerId::new([0xe5; 16])]));
     let options = [
         (ReplicationInterval::Minutes(5), OwnFailover::Automatic, BackupTarget::Dataset("vault".to_owned())),
         (ReplicationInterval::Off, OwnFailover::Manual, BackupTarget::Off),
@@ -64,15 +64,15 @@ fn safety() -> Vec<Event> {
     ];
     let changes = options.map(|(every, failover, backup)| {
         let options = vec![
-            VpsOption::CopyEvery(every),
-            VpsOption::Failover(failover),
-            VpsOption::Backup(backup),
-            VpsOption::ApartFrom(others()),
-            VpsOption::TogetherWith(others()),
+            ServerOption::CopyEvery(every),
+            ServerOption::Failover(failover),
+            ServerOption::Backup(backup),
+            ServerOption::ApartFrom(others()),
+            ServerOption::TogetherWith(others()),
         ];
-        VpsChanged {
-            vps: VPS,
-            after: VpsSpec { options, ..before.clone() },
+        ServerChanged {
+            server: SERVER,
+            after: ServerSpec { options, ..before.clone() },
             before: before.clone(),
             is_live: false,
         }
@@ -88,13 +88,13 @@ fn safety() -> Vec<Event> {
         time_zone: "UTC".to_owned(),
         limit_mbps: None,
     };
-    let one = |byte| vec![VpsId::new([byte; 16])];
+    let one = |byte| vec![ServerId::new([byte; 16])];
     let others = [
         DefaultsSet { defaults: Defaults::SAFE }.into(),
         ScheduleDefined { schedule }.into(),
         DefaultsFollowed { schedule: "acme-copies".to_owned(), is_following: true }.into(),
-        RoundClaimed { round: RUN, at: AT, servers: vec![VPS] }.into(),
-        RoutinesBegun { at: AT, servers: vec![VPS] }.into(),
+        RoundClaimed { round: RUN, at: AT, servers: vec![SERVER] }.into(),
+        RoutinesBegun { at: AT, servers: vec![SERVER] }.into(),
         RoutinesAdvanced {
             unchanged: one(1),
             changed: one(2),
@@ -103,7 +103,7 @@ fn safety() -> Vec<Event> {
             dropped: one(4),
         }
         .into(),
-        SpentPointsRemoved { host: HostId::new(2), servers: vec![VPS] }.into(),
+        SpentPointsRemoved { host: HostId::new(2), servers: vec![SERVER] }.into(),
         CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: Some(1 << 30) }.into(),
         CallRecordsSet {
             partition: Some("acme".to_owned()),
@@ -125,7 +125,7 @@ fn safety() -> Vec<Event> {
 
 pub(super) fn certificates() -> Vec<Event> {
     let (name, directory) = ("pbx.example.net".to_owned(), "https://ca.example.net/dir".to_owned());
-    let subject = Subject { id: VPS, name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let subject = Subject { id: SERVER, name: "pbx1".to_owned(), partition: "acme".to_owned() };
     let (server, names, serial) = (|| Some(subject.clone()), || vec![name.clone()], || "0a1b".to_owned());
     let sealed = || Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] };
     let settings = AcmeSettings {
@@ -180,7 +180,7 @@ pub(super) fn batches() -> Vec<Event> {
             BatchWork { action, to: is_move.then_some(HostId::new(2)), idle_seconds: is_move.then_some(60) };
         let (user, token) =
             (Some(UserId::new([0xe6; 16])), ApiTokenId::parse("abcd1234").filter(|_| is_move));
-        BatchOrdered { batch, work, servers: vec![VPS], by: by.clone(), user, token }.into()
+        BatchOrdered { batch, work, servers: vec![SERVER], by: by.clone(), user, token }.into()
     };
     let states = [
         BatchItemState::Running(vec![RUN]),
@@ -189,7 +189,7 @@ pub(super) fn batches() -> Vec<Event> {
         BatchItemState::Failed(Problem::new(ProblemCode::Missing, "no pool")),
         BatchItemState::Cancelled,
     ];
-    let items = states.map(|state| BatchItem { vps: VPS, job: Some(JOB), state }).into();
+    let items = states.map(|state| BatchItem { server: SERVER, job: Some(JOB), state }).into();
     let later = [BatchAdvanced { batch, items, by: by.clone() }.into(), BatchCancelled { batch }.into()];
     let released = BatchAction::ALL.into_iter().filter(|action| *action != BatchAction::Update);
     released.map(ordered).chain(later).collect()
@@ -207,7 +207,7 @@ pub(super) fn shared_pools() -> Vec<Event> {
         templates: Vec::new(),
         pools,
     });
-    let left = |remains| Leftover { place: place(1), vps: VPS, remains };
+    let left = |remains| Leftover { place: place(1), server: SERVER, remains };
     vec![
         JobStarted {
             job: JOB,
@@ -250,7 +250,7 @@ pub(super) fn fencing() -> Vec<Event> {
     let path = GuestPath { gateway: Some(MAC), filter: None, has_address: true, is_gateway: false, peers };
     let others = [
         FenceKeySet { key: Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] } }.into(),
-        VpsRanAlone { subject: subject(), host, epoch: Epoch::new(4) }.into(),
+        ServerRanAlone { subject: subject(), host, epoch: Epoch::new(4) }.into(),
         probed(path.clone()),
         probed(GuestPath { is_gateway: true, ..GuestPath::default() }),
     ];
@@ -258,9 +258,9 @@ pub(super) fn fencing() -> Vec<Event> {
         &others[..],
         &BridgeFilter::ALL.map(|filter| probed(GuestPath { filter: Some(filter), ..path.clone() })),
         &NetworkFence::ALL.map(|fence| NetworkFenceSet { name: "LAN".to_owned(), fence }.into()),
-        &FenceStage::ALL.map(|stage| FenceStageSet { servers: vec![VPS], stage }.into()),
+        &FenceStage::ALL.map(|stage| FenceStageSet { servers: vec![SERVER], stage }.into()),
         &[Some(true), Some(false), None]
-            .map(|answer| ServersAsked { host, servers: vec![VPS], answer }.into()),
+            .map(|answer| ServersAsked { host, servers: vec![SERVER], answer }.into()),
     ]
     .concat()
 }
@@ -294,6 +294,6 @@ fn repository_checks() -> [Event; 6] {
 
 fn with_model(model: CpuModel) -> Event {
     let before = profile(BackupExclusion::Never);
-    let after = VpsSpec { options: vec![VpsOption::CpuModel(model)], ..before.clone() };
-    VpsChanged { vps: VPS, after, before, is_live: false }.into()
+    let after = ServerSpec { options: vec![ServerOption::CpuModel(model)], ..before.clone() };
+    ServerChanged { server: SERVER, after, before, is_live: false }.into()
 }

@@ -1,16 +1,16 @@
 //! The commands about batches. Variants are only ever added at the end.
 
 use log_format::event::{BatchWork, UpdateCommand};
-use log_format::ids::{BatchId, VpsId};
+use log_format::ids::{BatchId, ServerId};
 use serde::{Deserialize, Serialize};
 
 /// A command about the same work for many servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BatchCommand {
     /// Do this work for these servers, in this order.
-    Order(BatchWork, Vec<VpsId>),
+    Order(BatchWork, Vec<ServerId>),
     /// Leave the servers alone that still wait.
     Cancel(BatchId),
     /// Run this command in these servers. Each waits so many seconds for a moment without a call.
-    Update(UpdateCommand, u32, Vec<VpsId>),
+    Update(UpdateCommand, u32, Vec<ServerId>),
 }

@@ -1,14 +1,14 @@
 //! Commands about the records of calls.
 
 use ipnet::IpNet;
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// A telephone system whose calls are recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RecordedSystem {
     /// A virtual server.
-    Server(VpsId),
+    Server(ServerId),
     /// A named telephone system.
     Named(IpNet),
 }

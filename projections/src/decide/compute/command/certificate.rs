@@ -4,7 +4,7 @@ use log_format::event::{
     AcmeSet, CertificateFailed, CertificateInstalled, CertificateIssued, CertificateNoted,
     CertificateRevoked, RenewalRescheduled,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// A variant is encoded by its position, so new ones go to the end.
@@ -15,7 +15,7 @@ pub enum CertificateCommand {
     /// Let a customer have certificates for these names, and no others.
     GiveNames(String, Vec<String>),
     /// Get a certificate for a name: for this server, or for the console.
-    Add(String, Option<VpsId>),
+    Add(String, Option<ServerId>),
     /// Renew the certificate with this name now.
     Renew(String),
     /// Renew this name no more.

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text, VpsOption};
-use log_format::ids::{HostId, VpsId};
+use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text, ServerOption};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -35,11 +35,11 @@ pub enum PartitionCommand {
     /// Suspend it, and then remove it with all that it has. Its data is kept for some days.
     Remove,
     /// Give it a server of another partition, with that server's copies.
-    TakeServer(VpsId),
+    TakeServer(ServerId),
     /// Offer it the network with this name, besides the partitions that have the offer.
     OfferNetwork(String),
     /// Set limits for all its servers. One with its default value is lifted.
-    SetLimits(Vec<VpsOption>),
+    SetLimits(Vec<ServerOption>),
     /// Change its display name, its contact or its note.
     Describe(DescriptionChange),
     /// Like `Remove`, and keep nothing. With the time of an earlier removal: erase what that keeps.

@@ -2,11 +2,11 @@
 
 use std::net::IpAddr;
 
-use log_format::event::{Mac, VpsOption};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::event::{Mac, ServerOption};
+use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeCommand, NewClone, NewVps, NicRequest, RemoteCommand, SealedSetup, Trusted};
+use super::{ComputeCommand, NewClone, NewServer, NicRequest, RemoteCommand, SealedSetup, Trusted};
 
 /// A command that takes an address on a switched network only if it was probed and is silent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,11 +22,11 @@ pub struct Probed {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AddressClaim {
     /// [`ComputeCommand::Undelete`].
-    Undelete(VpsId, Option<String>),
+    Undelete(ServerId, Option<String>),
     /// [`ComputeCommand::Create`].
-    Create(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    Create(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     /// [`ComputeCommand::CreateAnywhere`].
-    CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     /// [`ComputeCommand::Clone`].
     Clone(NewClone),
     /// [`ComputeCommand::Restore`], with its point, name, card and choice of trunks.
@@ -34,9 +34,9 @@ pub enum AddressClaim {
     /// An import, or a restore with further choices.
     Remote(RemoteCommand),
     /// [`ComputeCommand::AddAddress`].
-    AddAddress(VpsId, NicRequest),
+    AddAddress(ServerId, NicRequest),
     /// [`ComputeCommand::ChangeAddress`].
-    ChangeAddress(VpsId, IpAddr, NicRequest),
+    ChangeAddress(ServerId, IpAddr, NicRequest),
 }
 
 impl AddressClaim {
@@ -45,7 +45,7 @@ impl AddressClaim {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few commands give an address")]
     pub fn of(command: ComputeCommand) -> Option<Self> {
         Some(match command {
-            ComputeCommand::Undelete(vps, name) => Self::Undelete(vps, name),
+            ComputeCommand::Undelete(server, name) => Self::Undelete(server, name),
             ComputeCommand::Create(new, options, setup) => Self::Create(new, options, setup),
             ComputeCommand::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
             ComputeCommand::Clone(new) => Self::Clone(new),
@@ -53,8 +53,8 @@ impl AddressClaim {
                 Self::Restore(point, name, card, with_trunks)
             }
             ComputeCommand::Remote(remote) if makes_a_copy(&remote) => Self::Remote(remote),
-            ComputeCommand::AddAddress(vps, request) => Self::AddAddress(vps, request),
-            ComputeCommand::ChangeAddress(vps, old, request) => Self::ChangeAddress(vps, old, request),
+            ComputeCommand::AddAddress(server, request) => Self::AddAddress(server, request),
+            ComputeCommand::ChangeAddress(server, old, request) => Self::ChangeAddress(server, old, request),
             _ => return None,
         })
     }
@@ -71,7 +71,7 @@ fn makes_a_copy(command: &RemoteCommand) -> bool {
 impl From<AddressClaim> for ComputeCommand {
     fn from(claim: AddressClaim) -> Self {
         match claim {
-            AddressClaim::Undelete(vps, name) => Self::Undelete(vps, name),
+            AddressClaim::Undelete(server, name) => Self::Undelete(server, name),
             AddressClaim::Create(new, options, setup) => Self::Create(new, options, setup),
             AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
             AddressClaim::Clone(new) => Self::Clone(new),
@@ -79,8 +79,8 @@ impl From<AddressClaim> for ComputeCommand {
                 Self::Restore { point, name, card, with_trunks }
             }
             AddressClaim::Remote(remote) => Self::Remote(remote),
-            AddressClaim::AddAddress(vps, request) => Self::AddAddress(vps, request),
-            AddressClaim::ChangeAddress(vps, old, request) => Self::ChangeAddress(vps, old, request),
+            AddressClaim::AddAddress(server, request) => Self::AddAddress(server, request),
+            AddressClaim::ChangeAddress(server, old, request) => Self::ChangeAddress(server, old, request),
         }
     }
 }

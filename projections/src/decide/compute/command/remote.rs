@@ -4,9 +4,9 @@
 use ipnet::IpNet;
 use log_format::event::{
     Dataset, RecoveryPoint, PoolRef, Problem, Repository, RepositoryExamined, Sealed, SettingsAtSource, SharedFile,
-    SourceState, StoreKind, VpsSpec,
+    SourceState, StoreKind, ServerSpec,
 };
-use log_format::ids::{Epoch, HostId, PairingId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, HostId, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +16,7 @@ use super::{NicRequest, Retired};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IncomingServer {
     /// The settings that it brings, unchecked.
-    pub spec: VpsSpec,
+    pub spec: ServerSpec,
     /// Its name; `None`: the one that it brings.
     pub name: Option<String>,
     /// Its partition; `None`: the one that the log knows it in, or else the caller's.
@@ -37,7 +37,7 @@ pub struct NewImport {
     /// Its pool; `None`: the cluster chooses one.
     pub pool: Option<String>,
     /// The server that was exported, by the id in its manifest.
-    pub original: Option<VpsId>,
+    pub original: Option<ServerId>,
     /// Whether it may use its trunks although that server may still run.
     pub with_trunks: bool,
 }
@@ -65,14 +65,14 @@ pub enum Trusted {
     /// As [`RemoteCommand::RestoreInto`].
     Restore(NewRestore),
     /// As [`RemoteCommand::AdoptServer`].
-    Adopt(PoolRef, VpsId, Epoch, Box<IncomingServer>),
+    Adopt(PoolRef, ServerId, Epoch, Box<IncomingServer>),
 }
 
 /// What a source tells its site of one server. It is also a part of their protocol, in JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedServer {
     /// The server.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// Its state at the source.
     pub state: SourceState,
     /// Its settings there, unchecked; `None` for a deleted one.
@@ -83,7 +83,7 @@ pub struct ReportedServer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundRecoveryPoint {
     /// Its server.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// Its id.
     pub point: RecoveryPointId,
     /// When it was taken.
@@ -91,7 +91,7 @@ pub struct FoundRecoveryPoint {
     /// The label under which a user kept it.
     pub label: Option<String>,
     /// The settings of its server, unchecked.
-    pub spec: VpsSpec,
+    pub spec: ServerSpec,
     /// The size of its files, if that is known.
     pub bytes: Option<u64>,
 }
@@ -152,7 +152,7 @@ pub enum RemoteCommand {
     /// Make the pool at this path one of the cluster, under this name.
     AdoptPool(PoolRef, String),
     /// Make a volume in a pool a server, with this id and epoch.
-    AdoptServer(PoolRef, VpsId, Epoch, Box<IncomingServer>),
+    AdoptServer(PoolRef, ServerId, Epoch, Box<IncomingServer>),
     /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
     AdoptPoints(PoolRef, Vec<FoundRecoveryPoint>),
     /// Add a dataset whose backups are in a repository.
@@ -171,11 +171,11 @@ pub enum RemoteCommand {
     /// Say which network stands for a source's network with this name; `None`: none any more.
     MapNetwork(String, String, Option<String>),
     /// Run a source's server here, from this recovery point or else its newest one.
-    TakeOver(VpsId, Option<RecoveryPointId>),
+    TakeOver(ServerId, Option<RecoveryPointId>),
     /// Fetch a server back from the site that has taken it over: to its own host if that answers.
-    FailBack(VpsId),
+    FailBack(ServerId),
     /// The same, to this host.
-    FailBackTo(VpsId, HostId),
+    FailBackTo(ServerId, HostId),
     /// Make a server from an archive that the caller sends next.
     ImportCopy(Box<NewImport>),
     /// Make a server from a backup, perhaps for another partition.
@@ -256,7 +256,7 @@ pub enum RemoteReport {
         /// The name of the source.
         site: String,
         /// The server.
-        vps: VpsId,
+        server: ServerId,
         /// The id that the snapshot gets.
         point: RecoveryPointId,
         /// Whether the server is stopped first.
@@ -267,27 +267,27 @@ pub enum RemoteReport {
         /// The name of the source.
         site: String,
         /// The servers that it is fetching.
-        open: Vec<VpsId>,
+        open: Vec<ServerId>,
         /// The servers that it runs again, each with the last snapshot that it has fetched.
-        done: Vec<(VpsId, RecoveryPointId)>,
+        done: Vec<(ServerId, RecoveryPointId)>,
     },
     /// A site has answered, or has not.
     SiteAnswered {
         /// The name of the site.
         site: String,
         /// The finished failbacks that the question named.
-        reported: Vec<(VpsId, RecoveryPointId)>,
+        reported: Vec<(ServerId, RecoveryPointId)>,
         /// The servers that the site has taken over, or why that is not known.
-        taken_over: Result<Vec<VpsId>, Problem>,
+        taken_over: Result<Vec<ServerId>, Problem>,
     },
     /// The source with this name tells the states of servers.
     ServersReported(String, Vec<ReportedServer>),
     /// The site with this name runs these servers, each with whether it is switched on there.
-    PowerAtSite(String, Vec<(VpsId, bool)>),
+    PowerAtSite(String, Vec<(ServerId, bool)>),
     /// The task that tidies a repository has found this.
     Examined(RepositoryExamined),
     /// The source with this name has sent a point of a server as changes to this one, or whole.
-    BuiltOn(String, VpsId, Option<RecoveryPointId>),
+    BuiltOn(String, ServerId, Option<RecoveryPointId>),
 }
 
 impl FoundRecoveryPoint {
@@ -297,6 +297,6 @@ impl FoundRecoveryPoint {
         place: PoolRef,
         purpose: log_format::event::SnapshotPurpose,
     ) -> RecoveryPoint {
-        RecoveryPoint { vps: self.vps, id: self.point, place, purpose, taken_at: self.taken_at, profile: self.spec }
+        RecoveryPoint { server: self.server, id: self.point, place, purpose, taken_at: self.taken_at, profile: self.spec }
     }
 }

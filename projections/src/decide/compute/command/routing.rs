@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, PortRange, Protocol, VpsNetwork,
+    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, PortRange, Protocol, ServerNetwork,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use super::ports::PortsChange;
@@ -23,7 +23,7 @@ pub struct NewRouting {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoutingCommand {
     /// Add a network that is routed, or has a hook.
-    AddNetwork(VpsNetwork, NetworkServices, NetworkPolicy, NewRouting),
+    AddNetwork(ServerNetwork, NetworkServices, NetworkPolicy, NewRouting),
     /// Change a network. `None` leaves a value as it is.
     Change {
         /// The network's name.
@@ -34,17 +34,17 @@ pub enum RoutingCommand {
         on_move: Option<Option<String>>,
     },
     /// Forward ports of an address; without one, of the server's outside address or of its host.
-    AddForward(VpsId, Forward, Option<IpAddr>),
+    AddForward(ServerId, Forward, Option<IpAddr>),
     /// Remove the forward of these outside ports.
-    RemoveForward(VpsId, Protocol, PortRange),
+    RemoveForward(ServerId, Protocol, PortRange),
     /// Choose how the network with this name is fenced.
     SetFence(String, NetworkFence),
     /// Put all forwards of a server at this address; without one, at that of its host.
-    MoveForwards(VpsId, Option<IpAddr>),
+    MoveForwards(ServerId, Option<IpAddr>),
     /// Set what the servers of the network with this name reach of hosts and private networks.
     SetReach(String, Vec<ReachRule>),
     /// Change who may reach which port of a server.
-    ChangePorts(VpsId, PortsChange),
+    ChangePorts(ServerId, PortsChange),
     /// Change the encryption of the tunnels.
     SetEncryption {
         /// Which ones are encrypted; `None` leaves that as it is.

@@ -8,16 +8,16 @@ use std::net::IpAddr;
 
 use log_format::event::{
     BackupExclusion, Dataset, FailoverPolicy, GuestAccess, ImageOffer, NetworkPolicy, NetworkServices,
-    PoolChange, PoolRef, PoolSite, Resource, Schedule, StoreKind, VpsNetwork, VpsOption,
+    PoolChange, PoolRef, PoolSite, Resource, Schedule, StoreKind, ServerNetwork, ServerOption,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use super::{
     BatchCommand, CertificateCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer,
-    NewClone, NewImage, NewVps, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand,
+    NewClone, NewImage, NewServer, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand,
     RemoteReport, Report, RetentionChange, Retired, RoutingCommand, ScheduleDefinition, SealedSetup,
-    VpsChange,
+    ServerChange,
 };
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
@@ -31,12 +31,12 @@ pub(super) enum WireCommand {
         kind: StoreKind,
         site: PoolSite,
     },
-    AddNetwork(VpsNetwork),
+    AddNetwork(ServerNetwork),
     SetDecoys(String, bool),
     RemoveNetwork(String),
-    Create(NewVps),
+    Create(NewServer),
     Clone {
-        original: VpsId,
+        original: ServerId,
         name: String,
         card: NicRequest,
         replicate: Option<String>,
@@ -47,19 +47,19 @@ pub(super) enum WireCommand {
         name: Option<String>,
         card: Option<NicRequest>,
     },
-    Change(VpsId, VpsChange),
-    Start(VpsId),
-    Stop(VpsId, Option<u32>),
-    Delete(VpsId),
-    Move(VpsId, Option<HostId>),
+    Change(ServerId, ServerChange),
+    Start(ServerId),
+    Stop(ServerId, Option<u32>),
+    Delete(ServerId),
+    Move(ServerId, Option<HostId>),
     Takeover {
-        vps: VpsId,
+        server: ServerId,
         to: HostId,
         point: Option<RecoveryPointId>,
         is_forced: bool,
         reason: String,
     },
-    RestoreTestOnHost(VpsId, HostId),
+    RestoreTestOnHost(ServerId, HostId),
     RestoreTest(RecoveryPointId),
     RemovePoint(RecoveryPointId),
     Cancel(JobId),
@@ -73,24 +73,24 @@ pub(super) enum WireCommand {
         schedule: Schedule,
         is_new: bool,
     },
-    CreateWith(NewVps, Vec<VpsOption>),
-    ChangeWith(VpsId, VpsChange, Vec<VpsOption>),
-    AddAddress(VpsId, NicRequest),
-    RemoveAddress(VpsId, IpAddr),
-    ChangeAddress(VpsId, IpAddr, NicRequest),
-    CreateWithSetup(NewVps, Vec<VpsOption>, SealedSetup),
+    CreateWith(NewServer, Vec<ServerOption>),
+    ChangeWith(ServerId, ServerChange, Vec<ServerOption>),
+    AddAddress(ServerId, NicRequest),
+    RemoveAddress(ServerId, IpAddr),
+    ChangeAddress(ServerId, IpAddr, NicRequest),
+    CreateWithSetup(NewServer, Vec<ServerOption>, SealedSetup),
     CloneWith(WireClone),
-    Enter(VpsId, GuestAccess),
-    Restart(VpsId),
-    Snapshot(VpsId, String),
-    RemoveSnapshot(VpsId, String),
+    Enter(ServerId, GuestAccess),
+    Restart(ServerId),
+    Snapshot(ServerId, String),
+    RemoveSnapshot(ServerId, String),
     Rollback(RecoveryPointId),
     AddImage(NewImage),
     OfferImage(String, ImageOffer),
     RemoveImage(String),
-    AddNetworkWith(VpsNetwork, NetworkServices),
+    AddNetworkWith(ServerNetwork, NetworkServices),
     ChangeNetwork(String, NetworkChange),
-    AddNetworkWithPolicy(VpsNetwork, NetworkServices, NetworkPolicy),
+    AddNetworkWithPolicy(ServerNetwork, NetworkServices, NetworkPolicy),
     ChangeNetworkWithPolicy(String, NetworkChange, PolicyChange),
     SetQuotas(String, Vec<(Resource, Option<u64>)>),
     SetOverbooking(u32),
@@ -101,14 +101,14 @@ pub(super) enum WireCommand {
         awaits_start_time: bool,
         failover: FailoverPolicy,
     },
-    WhenIdle(VpsId, IdleWork, u32),
+    WhenIdle(ServerId, IdleWork, u32),
     Drain(HostId, u32),
     Undrain(HostId, u32),
     Remote(RemoteCommand),
     RemoteReport(RemoteReport),
     Partition(String, PartitionCommand),
     OfferNetwork(NetworkOffer),
-    MoveLive(VpsId, HostId),
+    MoveLive(ServerId, HostId),
     CloneWithTrunks(WireClone),
     RestoreWithTrunks {
         point: RecoveryPointId,
@@ -116,32 +116,32 @@ pub(super) enum WireCommand {
         card: Option<NicRequest>,
     },
     SetBillingZone(String),
-    CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
+    CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     SetDefaults(DefaultsChange),
     AddFollowingJob(Retired),
-    Replicate(VpsId),
-    BackUp(VpsId),
+    Replicate(ServerId),
+    BackUp(ServerId),
     Routing(RoutingCommand),
     KeepCalls(RetentionChange),
     ReadCalls(Vec<RecordedSystem>, bool),
-    MoveToPool(VpsId, PoolRef, Option<u32>),
+    MoveToPool(ServerId, PoolRef, Option<u32>),
     Batch(BatchCommand),
     Certificate(CertificateCommand),
-    Purge(VpsId),
-    Undelete(VpsId, Option<String>),
-    LeaveBehind(PoolRef, VpsId),
+    Purge(ServerId),
+    Undelete(ServerId, Option<String>),
+    LeaveBehind(PoolRef, ServerId),
     SetTolls(log_format::event::PartitionTollsSet),
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
-    TestCall(VpsId, super::TestCallCommand),
+    TestCall(ServerId, super::TestCallCommand),
     SetHome(log_format::event::HomeCountrySet),
-    AllowTolls(VpsId),
+    AllowTolls(ServerId),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
 #[derive(Serialize, Deserialize)]
 pub(super) struct WireClone {
-    original: VpsId,
+    original: ServerId,
     name: String,
     card: NicRequest,
     replicate: Option<String>,
@@ -169,7 +169,7 @@ macro_rules! convert {
         convert!($value: $from { $($arms)* } alike:
             Report(a), MakePool { host, name, kind, site }, RemoveNetwork(a),
             Start(a), Stop(a, b), Delete(a), Move(a, b),
-            Takeover { vps, to, point, is_forced, reason }, RestoreTestOnHost(a, b), RestoreTest(a), RemovePoint(a),
+            Takeover { server, to, point, is_forced, reason }, RestoreTestOnHost(a, b), RestoreTest(a), RemovePoint(a),
             Cancel(a), RemoveSchedule(a), Run(a), AddDataset(a), RemoveDataset(a, b), AddAddress(a, b),
             RemoveAddress(a, b), ChangeAddress(a, b, c), Enter(a, b), Restart(a), Snapshot(a, b),
             RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
@@ -205,8 +205,8 @@ impl From<WireCommand> for ComputeCommand {
             Wire::RestoreWithTrunks { point, name, card } => {
                 Self::Restore { point, name, card, with_trunks: true }
             }
-            Wire::Change(vps, change) => Self::Change(vps, change, Vec::new()),
-            Wire::ChangeWith(vps, change, options) => Self::Change(vps, change, options),
+            Wire::Change(server, change) => Self::Change(server, change, Vec::new()),
+            Wire::ChangeWith(server, change, options) => Self::Change(server, change, options),
             Wire::AddNetwork(network) => Self::add_plain_network(network),
             Wire::AddNetworkWith(network, services) => {
                 Self::AddNetwork(network, services, NetworkPolicy::default())
@@ -246,7 +246,7 @@ impl From<ComputeCommand> for WireCommand {
             Asked::Restore { point, name, card, with_trunks: true } => {
                 Self::RestoreWithTrunks { point, name, card }
             }
-            Asked::Change(vps, change, options) => Self::ChangeWith(vps, change, options),
+            Asked::Change(server, change, options) => Self::ChangeWith(server, change, options),
             Asked::AddNetwork(network, services, policy) => {
                 Self::AddNetworkWithPolicy(network, services, policy)
             }

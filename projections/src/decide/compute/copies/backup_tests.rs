@@ -10,7 +10,7 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::copies::TestTimes;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// The wait for a first proof, which keeps it out of the way of a set-up or a recovery.
@@ -43,25 +43,25 @@ impl Compute {
     }
 
     /// Whether a test boot of a server's backups is late, or the check of a repository that has them.
-    pub fn has_late_restore_test(&self, vps: &Vps, now: Timestamp) -> bool {
+    pub fn has_late_restore_test(&self, server: &Server, now: Timestamp) -> bool {
         self.restore_test_cycle().is_some_and(|cycle| {
-            vps.backup_tests.iter().any(|(dataset, times)| {
+            server.backup_tests.iter().any(|(dataset, times)| {
                 self.is_overdue(times, cycle, now) || self.has_late_check(dataset, now)
             })
         })
     }
 
     /// Whether the last test boot of a server's backups has failed, or their repository is damaged.
-    pub fn has_failed_restore_test(&self, vps: &Vps) -> bool {
-        vps.backup_tests.keys().any(|dataset| {
-            self.backups_in(vps, dataset).find_map(|backup| self.has_passed(backup)) == Some(false)
+    pub fn has_failed_restore_test(&self, server: &Server) -> bool {
+        server.backup_tests.keys().any(|dataset| {
+            self.backups_in(server, dataset).find_map(|backup| self.has_passed(backup)) == Some(false)
                 || self.repository(dataset).is_some_and(|state| state.checks.damage().is_some())
         })
     }
 
     /// The newest first.
-    fn backups_in<'a>(&'a self, vps: &Vps, dataset: &'a str) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
-        let points = self.points_of(vps.id).iter().rev();
+    fn backups_in<'a>(&'a self, server: &Server, dataset: &'a str) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
+        let points = self.points_of(server.id).iter().rev();
         points.filter(move |point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset))
     }
 
@@ -78,9 +78,9 @@ impl Compute {
             self.has_time_for_restore_test(dataset.place.host, now) && !self.is_repository_busy(&dataset.name)
         });
         let due = free.flat_map(|dataset| {
-            self.servers().filter_map(move |vps| {
-                let at = Some(vps.backup_tests.get(&dataset.name)?.next_attempt(cycle)).filter(|at| *at <= now)?;
-                Some((at, self.backups_in(vps, &dataset.name).next()?))
+            self.servers().filter_map(move |server| {
+                let at = Some(server.backup_tests.get(&dataset.name)?.next_attempt(cycle)).filter(|at| *at <= now)?;
+                Some((at, self.backups_in(server, &dataset.name).next()?))
             })
         });
         due.collect()
@@ -88,20 +88,20 @@ impl Compute {
 
     /// Applies the end of a job. A test boot that a person has asked for counts too.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, job: &Job, at: Timestamp) {
-        let Some(RecoveryPoint { vps, purpose: SnapshotPurpose::Backup(dataset), .. }) =
+        let Some(RecoveryPoint { server, purpose: SnapshotPurpose::Backup(dataset), .. }) =
             self.point_booted_by(job).cloned()
         else {
             return;
         };
         self.rests_until.insert(job.at.host, at.after(DAY.min(at.since(job.started_at) * REST_FACTOR)));
-        if let Some(times) = self.servers.get_mut(&vps).and_then(|vps| vps.backup_tests.get_mut(&dataset)) {
+        if let Some(times) = self.servers.get_mut(&server).and_then(|server| server.backup_tests.get_mut(&dataset)) {
             let has_passed = matches!(job.end, Some((_, JobOutcome::Completed)));
             (times.tried_at, times.passed_at) = (Some(at), has_passed.then_some(at).or(times.passed_at));
         }
     }
 }
 
-impl Vps {
+impl Server {
     /// When one of its backups was last restored and booted.
     pub fn backup_tested_at(&self) -> Option<Timestamp> {
         self.backup_tests.values().filter_map(|times| times.passed_at).max()

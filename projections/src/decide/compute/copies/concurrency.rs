@@ -9,7 +9,7 @@ use log_format::ids::HostId;
 use crate::decide::SYSTEM;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// The most copies of changes that one host sends at once, and the most that it receives.
 pub(super) const MAX_COPIES_PER_HOST: usize = 4;
@@ -30,10 +30,10 @@ pub(super) enum TransferKind {
 }
 
 impl Compute {
-    pub(super) fn transfer_kind_of_copy(&self, vps: &Vps, to: &PoolRef, purpose: &SnapshotPurpose) -> TransferKind {
-        let has_base = self.points_of(vps.id).iter().any(|point| {
+    pub(super) fn transfer_kind_of_copy(&self, server: &Server, to: &PoolRef, purpose: &SnapshotPurpose) -> TransferKind {
+        let has_base = self.points_of(server.id).iter().any(|point| {
             if matches!(purpose, SnapshotPurpose::Replica(_)) {
-                point.place == *to && self.point(vps.id, point.id, &vps.place).is_some()
+                point.place == *to && self.point(server.id, point.id, &server.place).is_some()
             } else {
                 point.purpose == *purpose
             }
@@ -43,7 +43,7 @@ impl Compute {
 
     fn transfer_kind_of(&self, job: &Job) -> Option<TransferKind> {
         let JobKind::Copy { to, purpose, .. } = &job.work else { return None };
-        Some(self.transfer_kind_of_copy(self.vps(job.vps()?)?, to, purpose))
+        Some(self.transfer_kind_of_copy(self.server(job.server()?)?, to, purpose))
     }
 
     /// Whether a server is being sent whole to another host.
@@ -55,12 +55,12 @@ impl Compute {
     }
 
     /// Whether a further copy of a server may go to a site.
-    pub(super) fn may_start_copy_to_site(&self, site: &String, vps: &Vps, transfer_kind: TransferKind) -> bool {
+    pub(super) fn may_start_copy_to_site(&self, site: &String, server: &Server, transfer_kind: TransferKind) -> bool {
         let copies = Vec::from_iter(self.open_jobs().filter(|job| job.site.as_ref() == Some(site)));
         let full = copies.iter().filter(|job| self.transfer_kind_of(job) == Some(TransferKind::Full)).count();
         copies.len() < MAX_COPIES_PER_SITE
             && (transfer_kind == TransferKind::Incremental || full < MAX_FULL_COPIES)
-            && has_share(&copies, vps)
+            && has_share(&copies, server)
     }
 }
 
@@ -73,16 +73,16 @@ impl Rules<'_> {
     }
 
     /// Whether a server's host may send a further copy.
-    pub(super) fn may_send(&self, vps: &Vps, transfer_kind: TransferKind) -> bool {
-        self.may_start_copy(|job| job.at.host == vps.place.host, vps, transfer_kind)
+    pub(super) fn may_send(&self, server: &Server, transfer_kind: TransferKind) -> bool {
+        self.may_start_copy(|job| job.at.host == server.place.host, server, transfer_kind)
     }
 
-    pub(super) fn may_receive(&self, host: HostId, vps: &Vps, transfer_kind: TransferKind) -> bool {
-        self.may_start_copy(|job| job.work.target().is_some_and(|to| to.host == host), vps, transfer_kind)
+    pub(super) fn may_receive(&self, host: HostId, server: &Server, transfer_kind: TransferKind) -> bool {
+        self.may_start_copy(|job| job.work.target().is_some_and(|to| to.host == host), server, transfer_kind)
     }
 
     /// As many slow copies as a queue may have do not count.
-    fn may_start_copy(&self, is_of_host: impl Fn(&Job) -> bool, vps: &Vps, transfer_kind: TransferKind) -> bool {
+    fn may_start_copy(&self, is_of_host: impl Fn(&Job) -> bool, server: &Server, transfer_kind: TransferKind) -> bool {
         let copies = self.compute.open_jobs().filter(|job| is_of_host(job));
         let copies = copies.filter(|job| self.compute.transfer_kind_of(job) == Some(transfer_kind));
         #[cfg(bug = "copies_unbounded")]
@@ -90,13 +90,13 @@ impl Rules<'_> {
         let copies = Vec::from_iter(copies);
         let most = if transfer_kind == TransferKind::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
         let slow = copies.iter().filter(|job| self.is_slow(job)).count();
-        copies.len() < most + slow.min(most) && has_share(&copies, vps)
+        copies.len() < most + slow.min(most) && has_share(&copies, server)
     }
 }
 
 /// Whether a server's customer may have a further copy beside these.
-fn has_share(copies: &[&Job], vps: &Vps) -> bool {
-    let partition = &vps.profile.partition;
+fn has_share(copies: &[&Job], server: &Server) -> bool {
+    let partition = &server.profile.partition;
     partition == SYSTEM
         || copies.iter().filter(|job| job.is_of_partition(partition)).count() < MAX_COPIES_PER_CUSTOMER
 }

@@ -10,7 +10,7 @@ use crate::decide::compute::command::{DefaultsChange, ScheduleDefinition};
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::defaults::{BACKUPS_IN, DEFAULT_COPIES};
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::compute::values::check_cycle;
 use crate::decide::{Calendar, Refused};
 
@@ -78,30 +78,30 @@ impl Compute {
     /// A job of the cluster that a server needs, and that does not exist yet.
     fn missing_job(&self) -> Option<&String> {
         let mut wanted =
-            self.servers().flat_map(|vps| vps.safety.copy_job().into_iter().chain(&vps.safety.backups));
+            self.servers().flat_map(|server| server.safety.copy_job().into_iter().chain(&server.safety.backups));
         wanted.find(|name| self.plan(name).is_none())
     }
 
     /// A backup job of the cluster that no server needs, and that would hold its dataset.
     fn needless_job(&self) -> Option<&ScheduleState> {
         let mut own = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
-        own.find(|plan| plan.open_run().is_none() && !self.servers().any(|vps| plan.selects(vps)))
+        own.find(|plan| plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server)))
     }
 
     /// The recovery points of a job that follows the defaults, and no longer copies their server.
     /// They stay until another job has made a newer one, or no job is to copy the server.
-    fn retired_points<'a>(&'a self, vps: &'a Vps) -> Vec<&'a RecoveryPoint> {
+    fn retired_points<'a>(&'a self, server: &'a Server) -> Vec<&'a RecoveryPoint> {
         let is_retired = |point: &&RecoveryPoint| {
             matches!(&point.purpose, SnapshotPurpose::Replica(job)
-                if vps.safety.copy_job() != Some(job) && self.plan(job).is_some_and(|plan| plan.follows_defaults))
+                if server.safety.copy_job() != Some(job) && self.plan(job).is_some_and(|plan| plan.follows_defaults))
         };
-        let retired = Vec::from_iter(self.replicas(vps).filter(is_retired));
+        let retired = Vec::from_iter(self.replicas(server).filter(is_retired));
         let is_needless = || {
-            let has_newer = self.replicas(vps).next_back().is_some_and(|point| !is_retired(&point));
+            let has_newer = self.replicas(server).next_back().is_some_and(|point| !is_retired(&point));
             let mut jobs = self.plans().filter(|plan| plan.schedule.destination.is_host());
-            (has_newer || (vps.safety.copies.is_none() && !jobs.any(|plan| plan.selects(vps))))
-                && self.outage_of(vps).is_none()
-                && !self.open_jobs().any(|job| job.reads() == Some(vps.id))
+            (has_newer || (server.safety.copies.is_none() && !jobs.any(|plan| plan.selects(server))))
+                && self.outage_of(server).is_none()
+                && !self.open_jobs().any(|job| job.reads() == Some(server.id))
         };
         if !retired.is_empty() && is_needless() { retired } else { Vec::new() }
     }
@@ -110,7 +110,7 @@ impl Compute {
     pub(super) fn has_work_for_defaults(&self) -> bool {
         self.missing_job().is_some()
             || self.needless_job().is_some()
-            || self.servers().any(|vps| !self.retired_points(vps).is_empty())
+            || self.servers().any(|server| !self.retired_points(server).is_empty())
     }
 }
 
@@ -190,10 +190,10 @@ impl Rules<'_> {
     }
 
     fn remove_retired_points(&self) -> Option<Vec<Event>> {
-        let retired = self.compute.servers().map(|vps| self.compute.retired_points(vps));
+        let retired = self.compute.servers().map(|server| self.compute.retired_points(server));
         let points = retired.filter(|points| !points.is_empty()).take(MAX_RETIRED_SERVERS).flatten();
         let with_bases = points
-            .flat_map(|point| self.compute.points_of(point.vps).iter().filter(|own| own.id == point.id));
+            .flat_map(|point| self.compute.points_of(point.server).iter().filter(|own| own.id == point.id));
         Some(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
             .filter(|events| !events.is_empty())
     }

@@ -2,65 +2,65 @@
 //! own host, or the host that has just failed; the server must not be left without a copy then.
 
 use log_format::event::{Destination, Leftover, RecoveryPoint, PoolRef, SnapshotPurpose};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
     /// Whether a schedule's next run copies this server. While a site runs it, its volume here is
     /// outdated.
-    pub fn copies(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        if self.has_outdated_volume(vps.id) {
+    pub fn copies(&self, plan: &ScheduleState, server: &Server) -> bool {
+        if self.has_outdated_volume(server.id) {
             return false;
         }
         if let Destination::Site(..) = &plan.schedule.destination {
             // A server that this cluster runs for another one goes back to that one alone.
-            return plan.selects(vps) && self.source_server(vps.id).is_none();
+            return plan.selects(server) && self.source_server(server.id).is_none();
         }
         if let Destination::AnyHost(_) = plan.schedule.destination {
-            return plan.selects(vps) && self.has_host_for_copies(vps);
+            return plan.selects(server) && self.has_host_for_copies(server);
         }
-        plan.copies_to_destination(vps) || (plan.selects(vps) && self.copy_host(plan, vps).is_some())
+        plan.copies_to_destination(server) || (plan.selects(server) && self.copy_host(plan, server).is_some())
     }
 
     /// Whether a site runs a server, so that a copy of its volume here would only look new.
-    pub fn has_outdated_volume(&self, vps: VpsId) -> bool {
+    pub fn has_outdated_volume(&self, server: ServerId) -> bool {
         #[cfg(bug = "copied_while_at_site")]
         if log_format::planted::is_on("copied_while_at_site") {
             return false;
         }
-        self.taken_over_by(vps).is_some()
+        self.taken_over_by(server).is_some()
     }
 
     /// The host to which a replication job copies a server: its target, or the server's former host
     /// while the server runs on that target. If the server has come from that host, and it cannot
     /// take a copy, another one stands in. One does so for a removed target, too.
-    pub fn copy_host(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+    pub fn copy_host(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         if let Destination::AnyHost(_) = plan.schedule.destination {
-            return self.kept_target(plan, vps);
+            return self.kept_target(plan, server);
         }
-        let (Destination::Host(target, _), own) = (&plan.schedule.destination, vps.place.host) else {
+        let (Destination::Host(target, _), own) = (&plan.schedule.destination, server.place.host) else {
             return None;
         };
-        let former = vps.former_place.as_ref().map(|place| place.host);
+        let former = server.former_place.as_ref().map(|place| place.host);
         #[cfg(bug = "protection_stays_behind")]
         let former = former.filter(|_| !log_format::planted::is_on("protection_stays_behind"));
         let former = former.filter(|former| *target == own || target == former);
         if former.is_none() && !self.removed.contains(target) {
             return (*target != own).then_some(*target);
         }
-        let takes = |host: &HostId| *host != own && self.takes_copy(*host, vps) && !self.is_draining(*host);
+        let takes = |host: &HostId| *host != own && self.takes_copy(*host, server) && !self.is_draining(*host);
         // A host that has the server's copies keeps them through a restart or a drain.
-        let last = plan.copied_to.get(&vps.id).filter(|last| **last != own && !self.removed.contains(last));
+        let last = plan.copied_to.get(&server.id).filter(|last| **last != own && !self.removed.contains(last));
         let other = || self.hosts.keys().copied().find(takes);
         former.filter(takes).or(last.copied()).or_else(other).or((*target != own).then_some(*target))
     }
 
-    fn takes_copy(&self, host: HostId, vps: &Vps) -> bool {
-        !self.is_away(host) && self.store_of(vps).is_some_and(|kind| self.pool_of(host, kind).is_ok())
+    fn takes_copy(&self, host: HostId, server: &Server) -> bool {
+        !self.is_away(host) && self.store_of(server).is_some_and(|kind| self.pool_of(host, kind).is_ok())
     }
 
     /// The servers that do not wait for a job's next time: it has not tried to copy them since they
@@ -68,60 +68,60 @@ impl Compute {
     pub(super) fn awaiting_first_copy<'a>(
         &'a self,
         plan: &'a ScheduleState,
-    ) -> impl Iterator<Item = &'a Vps> {
-        self.servers().take_while(|_| plan.schedule.is_enabled).filter(|vps| {
-            plan.selects(vps)
-                && !self.is_away(vps.place.host)
-                && (self.awaits_copy_to_new_host(plan, vps)
-                    || self.awaits_copy_of_new_volume(plan, vps)
-                    || self.awaits_first_backup(plan, vps))
-                && !self.awaits_move(vps)
+    ) -> impl Iterator<Item = &'a Server> {
+        self.servers().take_while(|_| plan.schedule.is_enabled).filter(|server| {
+            plan.selects(server)
+                && !self.is_away(server.place.host)
+                && (self.awaits_copy_to_new_host(plan, server)
+                    || self.awaits_copy_of_new_volume(plan, server)
+                    || self.awaits_first_backup(plan, server))
+                && !self.awaits_move(server)
         })
     }
 
-    fn awaits_copy_to_new_host(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+    fn awaits_copy_to_new_host(&self, plan: &ScheduleState, server: &Server) -> bool {
         if let Destination::AnyHost(_) = plan.schedule.destination {
-            return self.awaits_target(plan, vps) && self.copies(plan, vps) && self.is_settled(vps);
+            return self.awaits_target(plan, server) && self.copies(plan, server) && self.is_settled(server);
         }
-        let last = plan.copied_to.get(&vps.id);
-        let is_new = |host| last != Some(&host) && self.takes_copy(host, vps);
-        (vps.former_place.is_some() || last.is_some())
-            && vps.history.had_replica
-            && plan.selects(vps)
-            && self.copy_host(plan, vps).is_some_and(is_new)
-            && !self.has_outdated_volume(vps.id)
+        let last = plan.copied_to.get(&server.id);
+        let is_new = |host| last != Some(&host) && self.takes_copy(host, server);
+        (server.former_place.is_some() || last.is_some())
+            && server.history.had_replica
+            && plan.selects(server)
+            && self.copy_host(plan, server).is_some_and(is_new)
+            && !self.has_outdated_volume(server.id)
     }
 
     /// Whether a server has its volume, and its host has answered the last start or stop.
-    fn is_settled(&self, vps: &Vps) -> bool {
-        vps.is_reconciled
-            && !self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.controls_start_and_stop())
+    fn is_settled(&self, server: &Server) -> bool {
+        server.is_reconciled
+            && !self.open_jobs().any(|job| job.server() == Some(server.id) && job.controls_start_and_stop())
     }
 
     /// A server has one copy at a time, and the one that lets it fail over comes first.
-    fn awaits_first_backup(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+    fn awaits_first_backup(&self, plan: &ScheduleState, server: &Server) -> bool {
         let purpose = || plan.purpose();
         let comes_first = |first: &ScheduleState| {
             first.schedule.is_enabled
-                && (self.awaits_copy_to_new_host(first, vps) || self.is_pending_in(first, vps.id))
+                && (self.awaits_copy_to_new_host(first, server) || self.is_pending_in(first, server.id))
         };
         plan.follows_defaults
             && !plan.is_replication()
-            && !plan.copied_to.contains_key(&vps.id)
-            && !self.points_of(vps.id).iter().any(|point| point.purpose == purpose())
-            && self.copies(plan, vps)
-            && self.is_settled(vps)
-            && self.is_target_there(plan, vps)
-            && !vps.safety.copy_job().and_then(|job| self.plan(job)).is_some_and(comes_first)
+            && !plan.copied_to.contains_key(&server.id)
+            && !self.points_of(server.id).iter().any(|point| point.purpose == purpose())
+            && self.copies(plan, server)
+            && self.is_settled(server)
+            && self.is_target_there(plan, server)
+            && !server.safety.copy_job().and_then(|job| self.plan(job)).is_some_and(comes_first)
     }
 
     pub(in crate::decide::compute) fn note_copy_target(&mut self, job: &Job) {
         let name = job.run().and_then(|run| self.run(run)).map(|(plan, _)| plan.schedule.name.clone());
         let plan = name.and_then(|name| self.plans.get_mut(&name));
-        if let (Some(plan), Some(vps), Some(to)) = (plan, job.vps(), job.work.target()) {
-            plan.replaced.remove(&vps);
+        if let (Some(plan), Some(server), Some(to)) = (plan, job.server(), job.work.target()) {
+            plan.replaced.remove(&server);
             plan.copied_to.extend(
-                (plan.follows_defaults || plan.schedule.destination.is_host()).then_some((vps, to.host)),
+                (plan.follows_defaults || plan.schedule.destination.is_host()).then_some((server, to.host)),
             );
         }
     }
@@ -132,7 +132,7 @@ impl Rules<'_> {
     /// only stood in, their bases, and the bases from the time when the server ran in `to`.
     pub(in crate::decide::compute) fn left_by_former_targets(
         &self,
-        vps: &Vps,
+        server: &Server,
         to: &PoolRef,
         purpose: &SnapshotPurpose,
     ) -> Vec<Leftover> {
@@ -142,27 +142,27 @@ impl Rules<'_> {
             Some(Destination::AnyHost(_)) => &to.host,
             Some(Destination::Dataset(_) | Destination::Site(..)) | None => return Vec::new(),
         };
-        let points = self.compute.points_of(vps.id);
+        let points = self.compute.points_of(server.id);
         // What the server shares with its former host spares a full copy when that is back.
-        let former = vps.former_place.as_ref().filter(|former| {
+        let former = server.former_place.as_ref().filter(|former| {
             former.host != to.host
                 && plan.is_some_and(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))
         });
         let is_shared = |point: &RecoveryPoint| {
-            point.place == vps.place
+            point.place == server.place
                 && former.is_some_and(|former| {
-                    self.compute.point(vps.id, point.id, former).is_some_and(|twin| twin.purpose != *purpose)
+                    self.compute.point(server.id, point.id, former).is_some_and(|twin| twin.purpose != *purpose)
                 })
         };
         let is_stand_in = |point: &RecoveryPoint| {
             point.purpose == *purpose && ![to.host, *target].contains(&point.place.host) && !is_shared(point)
         };
         let is_needless = |point: &&RecoveryPoint| match &point.purpose {
-            SnapshotPurpose::Base(of) if point.place == *to => *of == vps.place,
+            SnapshotPurpose::Base(of) if point.place == *to => *of == server.place,
             SnapshotPurpose::Base(of) => {
                 let mut there = points.iter().filter(|other| other.place == *of).peekable();
                 let has_twin = there.clone().any(|other| other.id == point.id && is_stand_in(other));
-                point.place == vps.place && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
+                point.place == server.place && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
             }
             SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_job(point),
             SnapshotPurpose::Backup(_)

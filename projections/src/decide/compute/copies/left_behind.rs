@@ -1,7 +1,7 @@
 //! Data that a server has left behind on a former host, until a person has looked at it.
 
-use log_format::event::{Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, SnapshotPurpose, VpsSpec};
-use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
+use log_format::event::{Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, SnapshotPurpose, ServerSpec};
+use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -13,22 +13,22 @@ impl Compute {
     }
 
     /// The servers whose volumes a host will keep as data left behind once it answers again.
-    pub fn abandoned_on(&self, host: HostId) -> impl Iterator<Item = (VpsId, &VpsSpec)> {
+    pub fn abandoned_on(&self, host: HostId) -> impl Iterator<Item = (ServerId, &ServerSpec)> {
         self.leftovers
             .keys()
             .filter(move |own| own.place.host == host)
-            .filter_map(|own| Some((own.vps, self.spec_of_abandoned(own.vps, own.remains.kept_as()?)?)))
+            .filter_map(|own| Some((own.server, self.spec_of_abandoned(own.server, own.remains.kept_as()?)?)))
     }
 
-    fn spec_of_abandoned(&self, vps: VpsId, point: RecoveryPointId) -> Option<&VpsSpec> {
-        self.vps(vps).map(|vps| &vps.profile).or(self.abandoned.get(&point).map(|(_, spec)| spec))
+    fn spec_of_abandoned(&self, server: ServerId, point: RecoveryPointId) -> Option<&ServerSpec> {
+        self.server(server).map(|server| &server.profile).or(self.abandoned.get(&point).map(|(_, spec)| spec))
     }
 
     pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, job: Option<JobId>) {
         let Some(point) = leftover.remains.kept_as() else { return };
-        let own = || self.granted_to(leftover.vps).filter(|_| self.has(Feature::GatewayFencing)).cloned();
+        let own = || self.granted_to(leftover.server).filter(|_| self.has(Feature::GatewayFencing)).cloned();
         let spec = job.and_then(|job| self.job(job)?.profile.clone()).or_else(own);
-        self.abandoned.extend(spec.map(|spec| (point, (leftover.vps, spec))));
+        self.abandoned.extend(spec.map(|spec| (point, (leftover.server, spec))));
     }
 
     pub(in crate::decide::compute) fn forget_leftover(&mut self, leftover: &Leftover) {
@@ -59,10 +59,10 @@ impl Rules<'_> {
         id: RecoveryPointId,
         job: Option<JobId>,
     ) -> Option<Event> {
-        let profile = self.compute.spec_of_abandoned(leftover.vps, id)?.clone();
+        let profile = self.compute.spec_of_abandoned(leftover.server, id)?.clone();
         let left_at = job.and_then(|job| self.compute.job(job)?.end.as_ref()).map(|(at, _)| *at);
         let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
-        let (vps, place, purpose) = (leftover.vps, leftover.place.clone(), SnapshotPurpose::Diverged);
-        Some(RecoveryPointKept { point: RecoveryPoint { vps, id, place, purpose, taken_at, profile } }.into())
+        let (server, place, purpose) = (leftover.server, leftover.place.clone(), SnapshotPurpose::Diverged);
+        Some(RecoveryPointKept { point: RecoveryPoint { server, id, place, purpose, taken_at, profile } }.into())
     }
 }

@@ -6,7 +6,7 @@
 //! on, and a person chooses between the two states.
 
 use log_format::event::{Event, Feature, RecoveryPoint, RecoveryPointKept, SnapshotPurpose};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -18,8 +18,8 @@ impl Compute {
     }
 
     /// The newest copy of a server from which its volume may not descend, if these snapshots are lost.
-    fn copy_ahead_of_volume(&self, id: VpsId, lost: &[&RecoveryPoint]) -> Option<&RecoveryPoint> {
-        let own_pool = &self.vps(id)?.place;
+    fn copy_ahead_of_volume(&self, id: ServerId, lost: &[&RecoveryPoint]) -> Option<&RecoveryPoint> {
+        let own_pool = &self.server(id)?.place;
         let order = |point: &RecoveryPoint| self.facts(point).map(|facts| facts.order);
         let in_pools = || self.points_of(id).iter().filter(|point| self.repository_of(point).is_none());
         let is_copy = |point: &&RecoveryPoint| {
@@ -37,7 +37,7 @@ impl Compute {
 
 impl Rules<'_> {
     /// The events that keep what a server's volume may lack, now that these snapshots are lost.
-    pub(super) fn keep_newer_copy(&self, id: VpsId, lost: &[&RecoveryPoint]) -> Vec<Event> {
+    pub(super) fn keep_newer_copy(&self, id: ServerId, lost: &[&RecoveryPoint]) -> Vec<Event> {
         #[cfg(bug = "old_disk_unnoticed")]
         if log_format::planted::is_on("old_disk_unnoticed") {
             return Vec::new();

@@ -4,31 +4,31 @@
 use std::collections::BTreeMap;
 
 use log_format::event::{Event, FailoverMode, Privilege, RunClaimed};
-use log_format::ids::{HostId, RunId, VpsId};
+use log_format::ids::{HostId, RunId, ServerId};
 
 use super::runs::MAX_OPEN_RUNS;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
     /// The job with whose recovery points a server would be taken over, if its target answers.
-    fn job_for_last_copy(&self, vps: &Vps) -> Option<&ScheduleState> {
+    fn job_for_last_copy(&self, server: &Server) -> Option<&ScheduleState> {
         let has_points = |plan: &&ScheduleState| {
             plan.schedule.is_enabled
-                && plan.selects(vps)
-                && self.newest_replica(vps, &plan.schedule.name).is_some()
-                && self.copy_host(plan, vps).is_some_and(|host| !self.is_away(host))
-                && self.is_copied_now(plan, vps)
+                && plan.selects(server)
+                && self.newest_replica(server, &plan.schedule.name).is_some()
+                && self.copy_host(plan, server).is_some_and(|host| !self.is_away(host))
+                && self.is_copied_now(plan, server)
         };
-        self.plans().filter(has_points).min_by_key(|plan| plan.failover_of(vps) != FailoverMode::Automatic)
+        self.plans().filter(has_points).min_by_key(|plan| plan.failover_of(server) != FailoverMode::Automatic)
     }
 
     /// Whether a server of this host has yet to be copied to a host that answers.
     pub fn awaits_last_copies(&self, host: HostId) -> bool {
-        let own = self.servers().filter(|vps| vps.place.host == host);
-        own.filter_map(|vps| Some((vps, self.job_for_last_copy(vps)?)))
-            .any(|(vps, plan)| self.pending_in(plan).contains(&vps.id))
+        let own = self.servers().filter(|server| server.place.host == host);
+        own.filter_map(|server| Some((server, self.job_for_last_copy(server)?)))
+            .any(|(server, plan)| self.pending_in(plan).contains(&server.id))
     }
 }
 
@@ -38,16 +38,16 @@ impl Rules<'_> {
         RunId::new(self.unique_bytes(&[b"run ", plan.schedule.name.as_bytes()].concat()))
     }
 
-    pub(in crate::decide::compute) fn run_for(&self, plan: &ScheduleState, servers: Vec<VpsId>) -> Event {
+    pub(in crate::decide::compute) fn run_for(&self, plan: &ScheduleState, servers: Vec<ServerId>) -> Event {
         let (run, schedule) = (self.new_run_id(plan), plan.schedule.name.clone());
         RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()
     }
 
     /// Begins a run for one server in each of its replication jobs, or each of its backup jobs.
-    pub(in crate::decide::compute) fn copy_now(&self, id: VpsId, is_backup: bool) -> Decided {
+    pub(in crate::decide::compute) fn copy_now(&self, id: ServerId, is_backup: bool) -> Decided {
         let plans = self.jobs_that_copy(id, is_backup)?;
         if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
-            let name = &self.vps(id, Privilege::ReplicationEdit)?.profile.name;
+            let name = &self.server(id, Privilege::ReplicationEdit)?.profile.name;
             return Err(Refused::Conflict("run_at_work", format!("{name} is being copied; wait for that")));
         }
         Ok(plans.iter().map(|plan| self.run_for(plan, vec![id])).collect())
@@ -56,18 +56,18 @@ impl Rules<'_> {
     /// A server's replication jobs or its backup jobs, or why it has none.
     pub(in crate::decide::compute) fn jobs_that_copy(
         &self,
-        id: VpsId,
+        id: ServerId,
         is_backup: bool,
     ) -> Result<Vec<&ScheduleState>, Refused> {
-        let vps = self.vps(id, Privilege::ReplicationEdit)?;
-        self.refuse_if_at_site(vps)?;
-        let name = &vps.profile.name;
+        let server = self.server(id, Privilege::ReplicationEdit)?;
+        self.refuse_if_at_site(server)?;
+        let name = &server.profile.name;
         let plans = self
             .compute
             .plans()
-            .filter(|plan| plan.is_replication() != is_backup && self.compute.copies(plan, vps));
+            .filter(|plan| plan.is_replication() != is_backup && self.compute.copies(plan, server));
         let plans = Vec::from_iter(plans);
-        let why = match (is_backup, vps.safety.copies.is_some()) {
+        let why = match (is_backup, server.safety.copies.is_some()) {
             _ if !plans.is_empty() => return Ok(plans),
             (true, _) => format!(
                 "no job backs {name} up; run `palisade server set {name} --backup DATASET --exclude-from-backup never`"
@@ -84,12 +84,12 @@ impl Rules<'_> {
 
     /// Begins the runs that copy the servers which the reporting host has stopped for its shutdown.
     pub(in crate::decide::compute) fn copy_last_writes(&self) -> Vec<Event> {
-        let mut by_job = BTreeMap::<&String, (&ScheduleState, Vec<VpsId>)>::new();
-        for vps in self.compute.servers_by_priority(self.command.origin.host) {
+        let mut by_job = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
+        for server in self.compute.servers_by_priority(self.command.origin.host) {
             let plan =
-                self.compute.job_for_last_copy(vps).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
+                self.compute.job_for_last_copy(server).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
             plan.into_iter().for_each(|plan| {
-                by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(vps.id)
+                by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id)
             });
         }
         by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect()

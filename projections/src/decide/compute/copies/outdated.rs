@@ -4,7 +4,7 @@
 use log_format::event::{Destination, JobKind, RecoveryPoint};
 
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
     /// Whether a snapshot's server has got other data since, by a rollback, a failback, or a
@@ -15,7 +15,7 @@ impl Compute {
 
     /// Applies a completed job that has made a volume from a snapshot.
     pub(in crate::decide::compute) fn note_use_of_point(&mut self, job: &Job) {
-        let (Some(vps), Some(used)) = (job.vps(), job.source_point()) else { return };
+        let (Some(server), Some(used)) = (job.server(), job.source_point()) else { return };
         let is_newer_than_disk = self.facts.get(&used).is_some_and(|facts| facts.is_newer_than_disk);
         if is_newer_than_disk || matches!(job.work, JobKind::Restore { .. } | JobKind::Rollback { .. }) {
             self.note_seen(used);
@@ -25,22 +25,22 @@ impl Compute {
         }
         // The points before that of a takeover are still earlier states of the server.
         let last_good = self.facts.get(&used).filter(|_| job.changes_host()).map(|facts| facts.order);
-        for point in self.points.get(&vps).into_iter().flatten() {
+        for point in self.points.get(&server).into_iter().flatten() {
             self.facts.entry(point.id).and_modify(|facts| {
                 facts.is_outdated = point.id != used && (facts.is_outdated || last_good < Some(facts.order));
             });
         }
-        let Some(vps) = self.servers.get(&vps) else { return };
-        for plan in self.plans.values_mut().filter(|plan| plan.selects(vps)) {
-            plan.replaced.insert(vps.id);
+        let Some(server) = self.servers.get(&server) else { return };
+        for plan in self.plans.values_mut().filter(|plan| plan.selects(server)) {
+            plan.replaced.insert(server.id);
         }
     }
 
     /// Whether what gets a schedule's copies of a server answers.
-    pub(super) fn is_target_there(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+    pub(super) fn is_target_there(&self, plan: &ScheduleState, server: &Server) -> bool {
         match &plan.schedule.destination {
-            Destination::Host(..) => self.copy_host(plan, vps).is_some_and(|host| !self.is_away(host)),
-            Destination::AnyHost(_) => self.has_target(plan, vps),
+            Destination::Host(..) => self.copy_host(plan, server).is_some_and(|host| !self.is_away(host)),
+            Destination::AnyHost(_) => self.has_target(plan, server),
             Destination::Site(site, _) => self.site(site).is_some_and(|state| state.problem.is_none()),
             Destination::Dataset(name) => {
                 self.repository(name).is_some()
@@ -50,21 +50,21 @@ impl Compute {
     }
 
     /// Whether a schedule's newest copy of a server is outdated, and it could make another now.
-    pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+    pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, server: &Server) -> bool {
         let is_newest_outdated = || {
             let purpose = plan.purpose();
             let is_own = |point: &&RecoveryPoint| point.purpose == purpose;
             let newest = match plan.schedule.destination {
-                Destination::Host(..) | Destination::AnyHost(_) => self.replicas(vps).rfind(is_own),
+                Destination::Host(..) | Destination::AnyHost(_) => self.replicas(server).rfind(is_own),
                 Destination::Site(..) | Destination::Dataset(_) => {
-                    self.points_of(vps.id).iter().rfind(is_own)
+                    self.points_of(server.id).iter().rfind(is_own)
                 }
             };
             newest.is_some_and(|point| self.is_outdated(point))
         };
-        plan.replaced.contains(&vps.id)
-            && self.copies(plan, vps)
+        plan.replaced.contains(&server.id)
+            && self.copies(plan, server)
             && is_newest_outdated()
-            && self.is_target_there(plan, vps)
+            && self.is_target_there(plan, server)
     }
 }

@@ -5,7 +5,7 @@ use log_format::event::{
     Dataset, Event, Feature, JobKind, JobOutcome, Output, RecoveryPoint, RecoveryPointTested, RecoveryPointLost, RecoveryPointMeasured,
     PoolRef, Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
@@ -47,7 +47,7 @@ impl Compute {
         &'a self,
         point: &'a RecoveryPoint,
     ) -> impl Iterator<Item = &'a RecoveryPoint> {
-        self.points_of(point.vps)
+        self.points_of(point.server)
             .iter()
             .rev()
             .filter(|peer| peer.purpose == point.purpose && peer.place == point.place)
@@ -60,10 +60,10 @@ impl Compute {
     /// The server from which a snapshot was taken, under the last name that the server had.
     pub fn subject_of(&self, point: &RecoveryPoint) -> Subject {
         let deleted = || {
-            let name = self.deleted.get(&point.vps).map_or(&point.profile.name, |gone| &gone.name).clone();
-            Subject { id: point.vps, name, partition: point.profile.partition.clone() }
+            let name = self.deleted.get(&point.server).map_or(&point.profile.name, |gone| &gone.name).clone();
+            Subject { id: point.server, name, partition: point.profile.partition.clone() }
         };
-        self.vps(point.vps).map_or_else(deleted, |vps| vps.subject())
+        self.server(point.server).map_or_else(deleted, |server| server.subject())
     }
 
     /// The snapshots whose size this host has yet to measure.
@@ -71,7 +71,7 @@ impl Compute {
         let is_wanted = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
             // The quota needs the size of the oldest one alone.
-            SnapshotPurpose::FromSite(_) => self.points_from_site(point.vps).next() == Some(point),
+            SnapshotPurpose::FromSite(_) => self.points_from_site(point.server).next() == Some(point),
             SnapshotPurpose::Replica(job) => {
                 self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
             }
@@ -91,7 +91,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn keep_point(&mut self, point: &RecoveryPoint, at: Timestamp) {
         let point = &self.with_reachability(point);
-        self.usage.note_server(&point.profile.partition, point.vps, at);
+        self.usage.note_server(&point.profile.partition, point.server, at);
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
         let order = self.revision();
         let answered_sip = asked.is_some_and(Output::has_answered);
@@ -99,7 +99,7 @@ impl Compute {
         let is_unseen = point.purpose == SnapshotPurpose::Diverged
             || self.job_that_created(point.id).is_some_and(Job::is_failback);
         let is_outdated =
-            matches!(point.purpose, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.vps).is_some();
+            matches!(point.purpose, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.server).is_some();
         let is_at_work = |job: &Job| job.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
         let is_found = matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
             && !self.job_that_created(point.id).is_some_and(is_at_work);
@@ -107,7 +107,7 @@ impl Compute {
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
             |own: &RecoveryPoint| has_returned && own.purpose == point.purpose && point.taken_at < own.taken_at;
-        let later = self.points_of(point.vps).iter().enumerate().find(|(_, own)| is_later(own));
+        let later = self.points_of(point.server).iter().enumerate().find(|(_, own)| is_later(own));
         let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
         let is_before_update =
@@ -124,18 +124,18 @@ impl Compute {
         };
         let is_newer_than_disk = point.purpose == SnapshotPurpose::Diverged
             && self
-                .point(point.vps, point.id, &point.place)
+                .point(point.server, point.id, &point.place)
                 .is_some_and(|known| known.purpose != point.purpose);
         let is_bypassed = self.has(Feature::NewerDataWins)
             && self
-                .points_from_site(point.vps)
+                .points_from_site(point.server)
                 .any(|known| known.id == point.id && known.purpose == point.purpose);
         let facts = self.facts.entry(point.id).or_insert(facts);
         facts.bypassed_at = facts.bypassed_at.or(is_bypassed.then_some(at));
         facts.is_newer_than_disk |= is_newer_than_disk;
         facts.is_unseen |= is_newer_than_disk;
         let (gives_new_purpose, points) =
-            (self.has(Feature::PointAfterMove), self.points.entry(point.vps).or_default());
+            (self.has(Feature::PointAfterMove), self.points.entry(point.server).or_default());
         match points
             .iter_mut()
             .find(|own| gives_new_purpose && own.id == point.id && own.place == point.place)
@@ -143,22 +143,22 @@ impl Compute {
             Some(own) => *own = point.clone(),
             None => points.insert(position.unwrap_or(points.len()), point.clone()),
         }
-        if self.vps(point.vps).is_none()
+        if self.server(point.server).is_none()
             && matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged)
         {
             self.remember_found(point);
         }
-        if let Some(vps) = self.servers.get_mut(&point.vps) {
-            vps.history.had_replica |= matches!(point.purpose, SnapshotPurpose::Replica(_));
-            vps.history.had_backup |= matches!(point.purpose, SnapshotPurpose::Backup(_));
+        if let Some(server) = self.servers.get_mut(&point.server) {
+            server.history.had_replica |= matches!(point.purpose, SnapshotPurpose::Replica(_));
+            server.history.had_backup |= matches!(point.purpose, SnapshotPurpose::Backup(_));
             if let SnapshotPurpose::Backup(dataset) = &point.purpose {
-                vps.backup_tests.entry(dataset.clone()).or_insert(TestTimes { since: at, ..TestTimes::default() });
+                server.backup_tests.entry(dataset.clone()).or_insert(TestTimes { since: at, ..TestTimes::default() });
             }
         }
     }
 
     pub(in crate::decide::compute) fn apply_point_received(&mut self, received: &SitePointReceived) {
-        self.change_source_server(received.vps, |own| own.expected = None);
+        self.change_source_server(received.server, |own| own.expected = None);
         self.facts.entry(received.point).and_modify(|facts| {
             (facts.arrival, facts.answered_sip) = (Some((received.at, received.bytes)), received.answers_sip);
         });
@@ -177,19 +177,19 @@ impl Compute {
     }
 
     /// Removes a server's matching snapshots from the list, and the records that only they needed.
-    pub(in crate::decide::compute) fn forget_points(&mut self, vps: VpsId, is_gone: impl Fn(&RecoveryPoint) -> bool) {
-        let Some(points) = self.points.get_mut(&vps) else { return };
+    pub(in crate::decide::compute) fn forget_points(&mut self, server: ServerId, is_gone: impl Fn(&RecoveryPoint) -> bool) {
+        let Some(points) = self.points.get_mut(&server) else { return };
         let gone: Vec<RecoveryPoint> = points.extract_if(.., |point| is_gone(point)).collect();
         for last in gone.iter().filter(|gone| points.iter().all(|copy| copy.id != gone.id)) {
             self.facts.remove(&last.id);
         }
-        if let Some(vps) = self.servers.get_mut(&vps) {
+        if let Some(server) = self.servers.get_mut(&server) {
             let is_in = |point: &RecoveryPoint, dataset: &String| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset);
-            vps.backup_tests.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
+            server.backup_tests.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
         }
         if points.is_empty() {
-            self.points.remove(&vps);
-            self.deleted.remove(&vps);
+            self.points.remove(&server);
+            self.deleted.remove(&server);
             self.forget_purged_customers();
         }
     }
@@ -199,13 +199,13 @@ impl Rules<'_> {
     /// Records that snapshots are missing from a pool, and fails a job that needed one of them.
     pub(in crate::decide::compute) fn record_lost_points(
         &self,
-        vps: VpsId,
+        server: ServerId,
         pool: &str,
         ids: &[RecoveryPointId],
     ) -> Vec<Event> {
         let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
         let is_there = |point: &&RecoveryPoint| point.place == place && self.compute.repository_of(point).is_none();
-        let there = self.compute.points_of(vps).iter().filter(is_there);
+        let there = self.compute.points_of(server).iter().filter(is_there);
         let lost: Vec<&RecoveryPoint> =
             there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
         let mut events = Vec::new();
@@ -215,7 +215,7 @@ impl Rules<'_> {
             events
                 .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), purpose, taken_at }.into());
         }
-        events.extend(self.keep_newer_copy(vps, &lost));
+        events.extend(self.keep_newer_copy(server, &lost));
         // End at most one job: each ending is computed from the state before this log entry, so
         // several could conflict.
         let wanted = |job: &Job| {
@@ -251,12 +251,12 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn record_point_size(
         &self,
-        vps: VpsId,
+        server: ServerId,
         id: RecoveryPointId,
         bytes: u64,
     ) -> Option<Vec<Event>> {
         let is_held = |point: &&RecoveryPoint| point.id == id && point.place.host == self.command.origin.host;
-        let facts = self.compute.facts(self.compute.points_of(vps).iter().find(is_held)?)?;
+        let facts = self.compute.facts(self.compute.points_of(server).iter().find(is_held)?)?;
         facts.bytes.is_none().then(|| vec![RecoveryPointMeasured { point: id, bytes }.into()])
     }
 }

@@ -4,12 +4,12 @@
 use log_format::event::{
     BackupExclusion, Event, Feature, JobKind, RecoveryPoint, Problem, Selection, SnapshotPurpose,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::copies::{Deleted, History};
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// A gap in the replication or the backups of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,29 +48,29 @@ impl ProtectionGap<'_> {
 
 impl Compute {
     /// The worst gap in a server's replication or backups. Never having had a schedule is no gap.
-    pub fn protection_gap<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
-        if self.taken_over_by(vps.id).is_some() {
+    pub fn protection_gap<'a>(&'a self, server: &'a Server) -> Option<ProtectionGap<'a>> {
+        if self.taken_over_by(server.id).is_some() {
             return None;
         }
         let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
-            self.plans_of(vps).find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
+            self.plans_of(server).find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
-        let replicating = job(&|plan| plan.is_replication() && self.copies(plan, vps));
-        let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));
-        let (had, is_excluded) = (vps.history, vps.profile.exclusion == BackupExclusion::Always);
+        let replicating = job(&|plan| plan.is_replication() && self.copies(plan, server));
+        let backing_up = job(&|plan| !plan.is_replication() && plan.selects(server));
+        let (had, is_excluded) = (server.history, server.profile.exclusion == BackupExclusion::Always);
         let has_backup =
-            self.points_of(vps.id).iter().any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
+            self.points_of(server.id).iter().any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
             Some(job) => {
                 let is_sent = |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
                 let has_point =
-                    self.replicas(vps).next().is_some() || self.points_of(vps.id).iter().any(is_sent);
-                let is_outdated = self.replicas(vps).map(|point| self.is_outdated(point)).min() == Some(true);
+                    self.replicas(server).next().is_some() || self.points_of(server.id).iter().any(is_sent);
+                let is_outdated = self.replicas(server).map(|point| self.is_outdated(point)).min() == Some(true);
                 (!has_point)
                     .then_some(ProtectionGap::NoRecoveryPoint(job))
                     .or(is_outdated.then_some(ProtectionGap::Outdated(job)))
             }
-            None => job(&|plan| plan.is_replication() && !plan.follows_defaults && plan.selects(vps))
+            None => job(&|plan| plan.is_replication() && !plan.follows_defaults && plan.selects(server))
                 .map(ProtectionGap::OnTarget),
         };
         let backups = match backing_up {
@@ -78,22 +78,22 @@ impl Compute {
             None => (had.had_job && replicating.is_none()).then_some(ProtectionGap::NoJob),
         };
         let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
-        lost.or_else(|| self.failed_restore_test(vps)).or_else(|| self.missing_bridge(vps))
+        lost.or_else(|| self.failed_restore_test(server)).or_else(|| self.missing_bridge(server))
     }
 
-    fn missing_bridge<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
-        let newest = self.replicas(vps).next_back()?.place.host;
+    fn missing_bridge<'a>(&'a self, server: &'a Server) -> Option<ProtectionGap<'a>> {
+        let newest = self.replicas(server).next_back()?.place.host;
         let lacked_by = |host| {
-            self.networks_of(&vps.profile).find(|network| self.bridge_trouble(network, host).is_some())
+            self.networks_of(&server.profile).find(|network| self.bridge_trouble(network, host).is_some())
         };
         let network = lacked_by(newest)?;
-        let is_lacking = self.replicas(vps).all(|point| lacked_by(point.place.host).is_some());
+        let is_lacking = self.replicas(server).all(|point| lacked_by(point.place.host).is_some());
         is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
     }
 
     /// The newest check of a server's copies, if it has failed.
-    pub fn failed_restore_test(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
-        self.points_of(vps.id).iter().rev().find_map(|point| {
+    pub fn failed_restore_test(&self, server: &Server) -> Option<ProtectionGap<'_>> {
+        self.points_of(server.id).iter().rev().find_map(|point| {
             let problem = self.restore_test_of(point)?.problem.as_ref()?;
             let newest = self.peers_of(point).find(|peer| self.restore_test_of(peer).is_some())?;
             (newest.id == point.id).then_some(ProtectionGap::RestoreTestFailed(point, problem))
@@ -102,35 +102,35 @@ impl Compute {
 
     /// Whether a schedule has no server to copy.
     pub fn is_without_servers(&self, plan: &ScheduleState) -> bool {
-        let is_left_out_once = |vps: &Vps| {
-            !plan.is_replication() && plan.selects(vps) && vps.profile.exclusion == BackupExclusion::Next
+        let is_left_out_once = |server: &Server| {
+            !plan.is_replication() && plan.selects(server) && server.profile.exclusion == BackupExclusion::Next
         };
-        !self.servers().any(|vps| self.copies(plan, vps) || is_left_out_once(vps))
+        !self.servers().any(|server| self.copies(plan, server) || is_left_out_once(server))
     }
 
     /// The id that a server, also a deleted one, had before any restore.
-    pub fn original_of(&self, id: VpsId) -> VpsId {
+    pub fn original_of(&self, id: ServerId) -> ServerId {
         self.history_of(id).map_or(id, |history| history.original)
     }
 
     /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
     /// of the same name from which it was restored.
-    pub fn belongs_to(&self, point: &RecoveryPoint, vps: &Vps) -> bool {
+    pub fn belongs_to(&self, point: &RecoveryPoint, server: &Server) -> bool {
         let is_former_self =
-            |gone: &Deleted| gone.name == vps.profile.name && gone.history.original == vps.history.original;
-        point.vps == vps.id || self.deleted.get(&point.vps).is_some_and(is_former_self)
+            |gone: &Deleted| gone.name == server.profile.name && gone.history.original == server.history.original;
+        point.server == server.id || self.deleted.get(&point.server).is_some_and(is_former_self)
     }
 
     /// Whether a snapshot's server is deleted, and had this name at deletion or in the snapshot.
     pub fn is_of_deleted_server_named(&self, point: &RecoveryPoint, name: &str) -> bool {
-        self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
+        self.deleted.get(&point.server).is_some_and(|gone| gone.name == name || point.profile.name == name)
     }
 
-    pub(in crate::decide::compute) fn history_of(&self, id: VpsId) -> Option<History> {
-        self.vps(id).map(|vps| vps.history).or(self.deleted.get(&id).map(|gone| gone.history))
+    pub(in crate::decide::compute) fn history_of(&self, id: ServerId) -> Option<History> {
+        self.server(id).map(|server| server.history).or(self.deleted.get(&id).map(|gone| gone.history))
     }
 
-    fn schedules_listing(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
+    fn schedules_listing(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
         self.plans().filter(
             move |plan| matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id)),
         )
@@ -138,33 +138,33 @@ impl Compute {
 
     /// Whether a restored server can serve the phones of the one that it was made from. One that
     /// was restored without its network is only for looking at the data.
-    fn can_replace(&self, restored: &Vps, of: VpsId) -> bool {
+    fn can_replace(&self, restored: &Server, of: ServerId) -> bool {
         !restored.profile.nics.is_empty()
             || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())
     }
 
     /// The newest server that was restored from a backup of this one and can replace it.
-    fn successor_of(&self, id: VpsId) -> Option<&Vps> {
-        self.servers().filter(|vps| vps.history.restored_from == Some(id)).max_by_key(|vps| vps.created_at)
+    fn successor_of(&self, id: ServerId) -> Option<&Server> {
+        self.servers().filter(|server| server.history.restored_from == Some(id)).max_by_key(|server| server.created_at)
     }
 
     /// Applies a completed restore: server `id` inherits the history of the original, `of`.
-    pub(in crate::decide::compute) fn inherit_history(&mut self, id: VpsId, of: VpsId) {
-        let (Some(vps), Some(theirs)) = (self.vps(id), self.history_of(of)) else { return };
-        let mut history = History { original: theirs.original, ..vps.history };
-        if self.can_replace(vps, of) {
+    pub(in crate::decide::compute) fn inherit_history(&mut self, id: ServerId, of: ServerId) {
+        let (Some(server), Some(theirs)) = (self.server(id), self.history_of(of)) else { return };
+        let mut history = History { original: theirs.original, ..server.history };
+        if self.can_replace(server, of) {
             history.restored_from = Some(of);
             if let Some(gone) = self.deleted.get_mut(&of) {
                 history.inherit_protection_from(theirs);
                 gone.jobs.clear();
             }
         }
-        self.servers.entry(id).and_modify(|vps| vps.history = history);
+        self.servers.entry(id).and_modify(|server| server.history = history);
     }
 
     /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
     pub(super) fn remember_found(&mut self, point: &RecoveryPoint) {
-        let history = History::new(point.vps);
+        let history = History::new(point.server);
         let new = || Deleted {
             name: String::new(),
             jobs: Vec::new(),
@@ -172,19 +172,19 @@ impl Compute {
             is_at_site: false,
             deleted_at: None,
         };
-        self.deleted.entry(point.vps).or_insert_with(new).name.clone_from(&point.profile.name);
+        self.deleted.entry(point.server).or_insert_with(new).name.clone_from(&point.profile.name);
     }
 
     /// Records a deleted server's name, history and schedules for a later restore. Call it before
     /// the server is removed from its schedules.
-    pub(in crate::decide::compute) fn remember_deleted(&mut self, id: VpsId) {
-        let Some((name, history)) = self.vps(id).map(|vps| (vps.profile.name.clone(), vps.history)) else {
+    pub(in crate::decide::compute) fn remember_deleted(&mut self, id: ServerId) {
+        let Some((name, history)) = self.server(id).map(|server| (server.profile.name.clone(), server.history)) else {
             return;
         };
         let mut jobs: Vec<String> =
             self.schedules_listing(id).map(|plan| plan.schedule.name.clone()).collect();
-        if let Some(successor) = self.successor_of(id).map(|vps| vps.id) {
-            self.servers.entry(successor).and_modify(|vps| vps.history.inherit_protection_from(history));
+        if let Some(successor) = self.successor_of(id).map(|server| server.id) {
+            self.servers.entry(successor).and_modify(|server| server.history.inherit_protection_from(history));
             jobs.clear();
         }
         if self.points.contains_key(&id) && self.source_server(id).is_none() {
@@ -196,9 +196,9 @@ impl Compute {
 
     /// From when the backups of a server that is being removed age. Only a deletion makes them
     /// expire, or the failed attempt to undo one. That job has ended in the same log entry.
-    fn start_of_expiry(&self, id: VpsId) -> Option<Timestamp> {
+    fn start_of_expiry(&self, id: ServerId) -> Option<Timestamp> {
         let job = self.job(*self.ended.back()?)?;
-        let is_deletion = job.vps() == Some(id) && (job.work == JobKind::Delete || self.is_undelete(job));
+        let is_deletion = job.server() == Some(id) && (job.work == JobKind::Delete || self.is_undelete(job));
         let (ended_at, _) = job.end.as_ref()?;
         (is_deletion && self.has(Feature::RetentionByTime)).then_some(*ended_at)
     }
@@ -208,8 +208,8 @@ impl Rules<'_> {
     /// Puts a restored server into the schedules that listed its deleted original.
     pub(in crate::decide::compute) fn add_restored_to_schedules(
         &self,
-        restored: &Vps,
-        of: VpsId,
+        restored: &Server,
+        of: ServerId,
     ) -> Vec<Event> {
         if !self.compute.can_replace(restored, of) {
             return Vec::new();
@@ -220,14 +220,14 @@ impl Rules<'_> {
     }
 
     /// Puts a server that is undeleted into the schedules that listed it.
-    pub(in crate::decide::compute) fn list_in_schedules_again(&self, id: VpsId) -> Vec<Event> {
+    pub(in crate::decide::compute) fn list_in_schedules_again(&self, id: ServerId) -> Vec<Event> {
         let names = self.compute.deleted.get(&id).into_iter().flat_map(|gone| &gone.jobs);
         let plans = names.filter_map(|name| self.compute.plan(name));
         plans.flat_map(|plan| self.replace_in_schedule(plan, id, id)).collect()
     }
 
     /// Replaces a deleted server in its schedules with the server restored from it earlier, if any.
-    pub(in crate::decide::compute) fn pass_schedules_to_successor(&self, deleted: &Vps) -> Vec<Event> {
+    pub(in crate::decide::compute) fn pass_schedules_to_successor(&self, deleted: &Server) -> Vec<Event> {
         let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };
         self.compute
             .schedules_listing(deleted.id)
@@ -235,7 +235,7 @@ impl Rules<'_> {
             .collect()
     }
 
-    fn replace_in_schedule(&self, plan: &ScheduleState, old: VpsId, new: VpsId) -> Vec<Event> {
+    fn replace_in_schedule(&self, plan: &ScheduleState, old: ServerId, new: ServerId) -> Vec<Event> {
         let mut schedule = plan.schedule.clone();
         let Selection::Listed(servers) = &mut schedule.selection else { return Vec::new() };
         servers.retain(|listed| ![old, new].contains(listed));

@@ -1,7 +1,7 @@
 //! What a backup of the cluster's state needs to know, and what a recovered cluster waits for.
 
 use log_format::event::{DefaultsFollowed, Event, FailoverSet, Feature, ScheduleDefined, Selection};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::state::kept::KeptCustomer;
@@ -21,8 +21,8 @@ impl Compute {
 
     /// The jobs that list a server of the lost cluster, until a restored one takes its place. A
     /// server that is deleted here leaves its jobs.
-    pub(super) fn jobs_awaiting(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
-        let is_absent = self.vps(id).is_none();
+    pub(super) fn jobs_awaiting(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
+        let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {
             is_absent && matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id))
         })

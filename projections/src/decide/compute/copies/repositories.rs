@@ -205,8 +205,8 @@ impl Compute {
     pub(in crate::decide::compute) fn forget_repository(&mut self, dataset: &str) {
         if self.repositories.remove(dataset).is_some() {
             let purpose = SnapshotPurpose::Backup(dataset.to_owned());
-            for vps in Vec::from_iter(self.points.keys().copied()) {
-                self.forget_points(vps, |point| point.purpose == purpose);
+            for server in Vec::from_iter(self.points.keys().copied()) {
+                self.forget_points(server, |point| point.purpose == purpose);
             }
         }
     }
@@ -357,7 +357,7 @@ impl Rules<'_> {
         let (dataset, state) = self.dataset_with_repository(name)?;
         let is_new = |copy: &FoundRecoveryPoint| {
             !state.expired.contains_key(&copy.point)
-                && self.compute.points_of(copy.vps).iter().all(|point| point.id != copy.point)
+                && self.compute.points_of(copy.server).iter().all(|point| point.id != copy.point)
         };
         let usable = found.into_iter().filter(is_new).filter_map(|copy| self.checked_copy(copy).ok());
         let kept = self.checked_copies(usable.collect())?.into_iter().flat_map(|copy| {

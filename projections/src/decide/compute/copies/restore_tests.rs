@@ -3,9 +3,9 @@
 
 use log_format::event::{
     ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, RecoveryPoint,
-    RecoveryPointTested, Problem, ProblemCode, HealthCheckSetting, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
+    RecoveryPointTested, Problem, ProblemCode, HealthCheckSetting, SnapshotPurpose, Step, Topic, ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -21,11 +21,11 @@ impl Compute {
     }
 
     /// What a copy of a server with these settings is asked: the server's own check, or else SIP.
-    pub fn health_check_of_copy(&self, vps: VpsId, settings: &VpsSpec) -> HealthCheckSetting {
-        match VpsOption::check(&settings.options) {
+    pub fn health_check_of_copy(&self, server: ServerId, settings: &ServerSpec) -> HealthCheckSetting {
+        match ServerOption::check(&settings.options) {
             Some(chosen @ (HealthCheckSetting::Sip(_) | HealthCheckSetting::Command(_))) => chosen.clone(),
             Some(HealthCheckSetting::Auto | HealthCheckSetting::Off) | None => {
-                HealthCheckSetting::Sip(self.sip_port(vps).unwrap_or(DEFAULT_SIP_PORT))
+                HealthCheckSetting::Sip(self.sip_port(server).unwrap_or(DEFAULT_SIP_PORT))
             }
         }
     }
@@ -38,7 +38,7 @@ impl Compute {
     pub fn point_booted_by(&self, job: &Job) -> Option<&RecoveryPoint> {
         let JobKind::RestoreTest { point } = job.work else { return None };
         let is_booted = |own: &&RecoveryPoint| own.id == point && (own.place == job.at || job.repository.is_some());
-        self.points_of(job.vps()?).iter().find(is_booted)
+        self.points_of(job.server()?).iter().find(is_booted)
     }
 }
 
@@ -64,7 +64,7 @@ impl Rules<'_> {
         } else {
             "at an earlier copy that is still kept"
         };
-        let detail = match self.compute.health_check_of_copy(point.vps, &point.profile) {
+        let detail = match self.compute.health_check_of_copy(point.server, &point.profile) {
             HealthCheckSetting::Sip(port) => {
                 format!("the copy started, but answered no SIP on port {port}, which {name} did {when}")
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::event::{Dataset, DatasetDefined, Event, Feature, RecoveryPoint, Retention};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
@@ -124,23 +124,23 @@ impl Compute {
     pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&RecoveryPoint> {
         let Some(current) = self.dataset(&wanted.name) else { return Vec::new() };
         let mut lost = Vec::new();
-        for vps in BTreeSet::from_iter(self.points().map(|point| point.vps)) {
-            let lost_anyway = self.backups_not_kept(current, vps, now);
-            let not_kept = self.backups_not_kept(wanted, vps, now).into_iter();
+        for server in BTreeSet::from_iter(self.points().map(|point| point.server)) {
+            let lost_anyway = self.backups_not_kept(current, server, now);
+            let not_kept = self.backups_not_kept(wanted, server, now).into_iter();
             lost.extend(not_kept.filter(|point| lost_anyway.iter().all(|other| other.id != point.id)));
         }
         lost
     }
 
-    fn backups_not_kept(&self, dataset: &Dataset, vps: VpsId, now: Timestamp) -> Vec<&RecoveryPoint> {
-        if let Some(deleted_at) = self.deleted.get(&vps).and_then(|gone| gone.deleted_at) {
-            return self.expired_backups_in(dataset, vps, now.since(deleted_at));
+    fn backups_not_kept(&self, dataset: &Dataset, server: ServerId, now: Timestamp) -> Vec<&RecoveryPoint> {
+        if let Some(deleted_at) = self.deleted.get(&server).and_then(|gone| gone.deleted_at) {
+            return self.expired_backups_in(dataset, server, now.since(deleted_at));
         }
         let may_go = |point: &&RecoveryPoint| {
             self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
         };
-        let all = Vec::from_iter(self.points_of(vps).iter().rev().filter(may_go));
+        let all = Vec::from_iter(self.points_of(server).iter().rev().filter(may_go));
         let kept = self.indices_kept_by(dataset, &all, |point| self.has_passed(point));
         all_but(all, &kept)
     }
@@ -158,13 +158,13 @@ impl Compute {
         kept
     }
 
-    fn expired_backups_in(&self, dataset: &Dataset, vps: VpsId, elapsed: Duration) -> Vec<&RecoveryPoint> {
+    fn expired_backups_in(&self, dataset: &Dataset, server: ServerId, elapsed: Duration) -> Vec<&RecoveryPoint> {
         let may_expire = |point: &&RecoveryPoint| {
             self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
-        let all = Vec::from_iter(self.points_of(vps).iter().rev().filter(may_expire));
+        let all = Vec::from_iter(self.points_of(server).iter().rev().filter(may_expire));
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
         let mut kept = indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
         if !kept.is_empty() {

@@ -14,7 +14,7 @@ use log_format::event::{
     Defaults, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, RoundClaimed, RoutinesAdvanced,
     RoutinesBegun, SpentPointsRemoved,
 };
-use log_format::ids::{RunId, VpsId};
+use log_format::ids::{RunId, ServerId};
 use log_format::time::Timestamp;
 
 use super::runs::MAX_OPEN_RUNS;
@@ -24,7 +24,7 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::routine::Routine;
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// The most results in one report of a host.
 pub(crate) const MAX_RESULTS: usize = 512;
@@ -40,17 +40,17 @@ const fn differ(one: Timestamp, other: Timestamp, minutes: u16) -> bool {
 
 impl Compute {
     /// The routine copies that may go on, each with its server's id.
-    pub fn routines(&self) -> impl Iterator<Item = (VpsId, &Routine)> {
+    pub fn routines(&self) -> impl Iterator<Item = (ServerId, &Routine)> {
         self.routines.open.keys().filter_map(|id| Some((*id, self.routine_of(*id)?)))
     }
 
     /// A server's routine copy, unless something has come between.
-    pub fn routine_of(&self, id: VpsId) -> Option<&Routine> {
-        let (routine, vps) = (self.routines.open.get(&id)?, self.vps(id)?);
-        let plan = self.plan(&routine.job).filter(|plan| plan.runs_in_rounds() && plan.selects(vps))?;
+    pub fn routine_of(&self, id: ServerId) -> Option<&Routine> {
+        let (routine, server) = (self.routines.open.get(&id)?, self.server(id)?);
+        let plan = self.plan(&routine.job).filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
         let takes_it_away =
-            |job: &Job| job.vps() == Some(id) && (job.has_own_epoch() || job.work == JobKind::Delete);
-        let may_go_on = (vps.epoch, &vps.place) == (routine.epoch, &routine.from)
+            |job: &Job| job.server() == Some(id) && (job.has_own_epoch() || job.work == JobKind::Delete);
+        let may_go_on = (server.epoch, &server.place) == (routine.epoch, &routine.from)
             && plan.runs.iter().rev().any(|run| run.id == routine.run && run.ended_at.is_none())
             && [&routine.from, &routine.to].into_iter().all(|place| {
                 self.point(id, routine.base, place).is_some()
@@ -65,58 +65,58 @@ impl Compute {
 
     /// The servers whose time for a copy has come. One whose copy has failed or was left out is
     /// tried again after the usual minutes at the latest.
-    pub(super) fn servers_for_round(&self, now: Timestamp) -> Vec<(&ScheduleState, &Vps)> {
+    pub(super) fn servers_for_round(&self, now: Timestamp) -> Vec<(&ScheduleState, &Server)> {
         if !differ(self.routines.round_at, now, 1) {
             return Vec::new();
         }
-        let due = self.servers().filter_map(|vps| {
-            let (job, minutes) = vps.safety.copies.as_ref()?;
+        let due = self.servers().filter_map(|server| {
+            let (job, minutes) = server.safety.copies.as_ref()?;
             let is_fresh =
-                self.newest_replica(vps, job).is_some_and(|point| !differ(point.taken_at, now, *minutes));
+                self.newest_replica(server, job).is_some_and(|point| !differ(point.taken_at, now, *minutes));
             let is_time = differ(self.routines.round_at, now, Defaults::COPY_MINUTES.min(*minutes));
             let plan = self.plan(job).filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
-            let is_ready = plan.copied_to.contains_key(&vps.id)
+            let is_ready = plan.copied_to.contains_key(&server.id)
                 && plan.open_runs().count() < MAX_OPEN_RUNS
-                && self.is_copied_now(plan, vps);
-            is_ready.then_some((plan, vps))
+                && self.is_copied_now(plan, server);
+            is_ready.then_some((plan, server))
         });
         let mut due = Vec::from_iter(due);
         if !due.is_empty() {
             let in_rounds = self.plans().filter(|plan| plan.runs_in_rounds());
             let pending = BTreeSet::from_iter(in_rounds.flat_map(|plan| self.pending_in(plan)));
-            due.retain(|(_, vps)| !pending.contains(&vps.id));
+            due.retain(|(_, server)| !pending.contains(&server.id));
         }
         due
     }
 
     /// Those of these servers that need no task for their next copy.
-    fn routine_among(&self, servers: &[(&ScheduleState, &Vps)]) -> Vec<VpsId> {
+    fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
         // Better hosts can wait, so they get no place in a queue.
         let mut new_targets = if self.has_full_replication() { MAX_NEW_TARGETS } else { 0 };
         let loads = Loads::of(self);
         let busy = BTreeSet::from_iter(
-            self.open_jobs().filter_map(Job::vps).chain(self.routines.open.keys().copied()),
+            self.open_jobs().filter_map(Job::server).chain(self.routines.open.keys().copied()),
         );
         // A host that has seen a later epoch refuses to remove an older volume. A task waits for that.
         let volumes = self.leftovers.keys().filter(|own| !matches!(own.remains, LeftoverKind::Snapshot(_)));
-        let uncleared = BTreeSet::from_iter(volumes.map(|own| (own.vps, own.place.host)));
-        let is_routine = |(plan, vps): &&(&ScheduleState, &Vps)| {
-            let Some(base) = self.newest_replica(vps, &plan.schedule.name) else { return false };
-            let is_sound = base.profile == vps.profile
+        let uncleared = BTreeSet::from_iter(volumes.map(|own| (own.server, own.place.host)));
+        let is_routine = |(plan, server): &&(&ScheduleState, &Server)| {
+            let Some(base) = self.newest_replica(server, &plan.schedule.name) else { return false };
+            let is_sound = base.profile == server.profile
                 && !self.is_outdated(base)
-                && !busy.contains(&vps.id)
-                && !uncleared.contains(&(vps.id, base.place.host))
-                && self.point(vps.id, base.id, &vps.place).is_some()
-                && self.kept_target(plan, vps) == Some(base.place.host);
+                && !busy.contains(&server.id)
+                && !uncleared.contains(&(server.id, base.place.host))
+                && self.point(server.id, base.id, &server.place).is_some()
+                && self.kept_target(plan, server) == Some(base.place.host);
             let better = is_sound
-                .then(|| self.best_target(plan, vps, &loads))
+                .then(|| self.best_target(plan, server, &loads))
                 .flatten()
                 .filter(|host| *host != base.place.host);
-            let needs_all = better.is_some_and(|host| !self.needs_only_changes(vps, host));
+            let needs_all = better.is_some_and(|host| !self.needs_only_changes(server, host));
             new_targets += usize::from(needs_all);
             is_sound && (better.is_none() || (needs_all && MAX_NEW_TARGETS < new_targets))
         };
-        servers.iter().filter(is_routine).map(|(_, vps)| vps.id).collect()
+        servers.iter().filter(is_routine).map(|(_, server)| server.id).collect()
     }
 }
 
@@ -125,20 +125,20 @@ impl Rules<'_> {
         let due = self.compute.servers_for_round(self.now.clock);
         (!due.is_empty() || self.compute.has_overdue_target(self.now.clock)).then_some(())?;
         let (round, servers) =
-            (RunId::new(self.unique_bytes(b"round")), due.iter().map(|(_, vps)| vps.id).collect());
+            (RunId::new(self.unique_bytes(b"round")), due.iter().map(|(_, server)| server.id).collect());
         let claimed = RoundClaimed { round, at: self.now.clock, servers };
         Some([claimed.into()].into_iter().chain(self.begin_routines(&due)).collect())
     }
 
     /// The event for the routine copies among the servers of runs that have just been claimed.
-    pub(super) fn begin_routines(&self, servers: &[(&ScheduleState, &Vps)]) -> Option<Event> {
+    pub(super) fn begin_routines(&self, servers: &[(&ScheduleState, &Server)]) -> Option<Event> {
         let servers = self.compute.routine_among(servers);
         (!servers.is_empty()).then(|| RoutinesBegun { at: self.now.clock, servers }.into())
     }
 
     pub(in crate::decide::compute) fn record_routines(
         &self,
-        mut results: Vec<(VpsId, RunId, RoutineResult)>,
+        mut results: Vec<(ServerId, RunId, RoutineResult)>,
     ) -> Option<Vec<Event>> {
         results.truncate(MAX_RESULTS);
         // Lists in the same order compress best.
@@ -190,8 +190,8 @@ impl Rules<'_> {
         );
         let first = self.compute.first_spent(host);
         let (first, others): (Vec<_>, Vec<_>) =
-            removed.into_iter().partition(|own| first.get(&own.vps) == Some(&own));
-        let servers = Vec::from_iter(first.iter().map(|own| own.vps));
+            removed.into_iter().partition(|own| first.get(&own.server) == Some(&own));
+        let servers = Vec::from_iter(first.iter().map(|own| own.server));
         let batch = (!servers.is_empty()).then(|| SpentPointsRemoved { host, servers }.into());
         batch
             .into_iter()

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use log_format::event::{
     BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
-    ProblemCode, RunClaimed, SkipReason, SnapshotPurpose, VpsChanged, VpsSpec,
+    ProblemCode, RunClaimed, SkipReason, SnapshotPurpose, ServerChanged, ServerSpec,
 };
-use log_format::ids::{RunId, VpsId};
+use log_format::ids::{RunId, ServerId};
 use log_format::time::Timestamp;
 
 use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
@@ -19,7 +19,7 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::defaults::DEFAULT_COPIES;
 use crate::decide::compute::state::job::{Job, Run};
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::{CLOCK_TOLERANCE, Refused};
 
 /// How far back missed run times are counted.
@@ -64,14 +64,14 @@ impl Compute {
     }
 
     /// The servers that the open runs of a schedule copy, or have yet to copy.
-    pub(super) fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<VpsId> {
+    pub(super) fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<ServerId> {
         let waiting = plan.open_runs().flat_map(|run| run.waiting.iter().copied());
-        waiting.chain(self.open_copies_of(plan).filter_map(Job::vps)).collect()
+        waiting.chain(self.open_copies_of(plan).filter_map(Job::server)).collect()
     }
 
-    pub(super) fn is_pending_in(&self, plan: &ScheduleState, vps: VpsId) -> bool {
-        self.open_copies_of(plan).any(|job| job.vps() == Some(vps))
-            || plan.open_runs().any(|run| run.waiting.contains(&vps))
+    pub(super) fn is_pending_in(&self, plan: &ScheduleState, server: ServerId) -> bool {
+        self.open_copies_of(plan).any(|job| job.server() == Some(server))
+            || plan.open_runs().any(|run| run.waiting.contains(&server))
     }
 
     pub(super) fn open_copies_of<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Job> {
@@ -79,18 +79,18 @@ impl Compute {
     }
 
     /// The servers that a new run of a schedule would copy.
-    fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Vps> {
+    fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Server> {
         let pending = self.pending_in(plan);
-        self.servers().filter(move |vps| self.is_copied_now(plan, vps) && !pending.contains(&vps.id))
+        self.servers().filter(move |server| self.is_copied_now(plan, server) && !pending.contains(&server.id))
     }
 
     /// Whether a run that begins now copies a server. Where the cluster chooses the target, it starts
     /// no copy that must fail: the alert about the absent host says enough.
-    pub(super) fn is_copied_now(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        plan.selects(vps)
-            && self.copies(plan, vps)
-            && !self.awaits_move(vps)
-            && (!matches!(plan.schedule.destination, Destination::AnyHost(_)) || self.has_target(plan, vps))
+    pub(super) fn is_copied_now(&self, plan: &ScheduleState, server: &Server) -> bool {
+        plan.selects(server)
+            && self.copies(plan, server)
+            && !self.awaits_move(server)
+            && (!matches!(plan.schedule.destination, Destination::AnyHost(_)) || self.has_target(plan, server))
     }
 
     /// Whether the open runs of a schedule leave nothing for another one.
@@ -101,8 +101,8 @@ impl Compute {
 
     /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
     /// server out.
-    pub(super) fn awaits_move(&self, vps: &Vps) -> bool {
-        self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.changes_host() && job.deadline.is_some())
+    pub(super) fn awaits_move(&self, server: &Server) -> bool {
+        self.open_jobs().any(|job| job.server() == Some(server.id) && job.changes_host() && job.deadline.is_some())
     }
 }
 
@@ -144,19 +144,19 @@ impl Rules<'_> {
             let servers = self
                 .compute
                 .servers()
-                .filter(|vps| self.compute.copies(plan, vps) && !self.compute.awaits_move(vps));
-            let servers = Vec::from_iter(servers.map(|vps| (plan, vps)));
+                .filter(|server| self.compute.copies(plan, server) && !self.compute.awaits_move(server));
+            let servers = Vec::from_iter(servers.map(|server| (plan, server)));
             let routines =
                 (plan.schedule.name == DEFAULT_COPIES).then(|| self.begin_routines(&servers)).flatten();
-            let claimed = self.run_for(plan, servers.iter().map(|(_, vps)| vps.id).collect());
+            let claimed = self.run_for(plan, servers.iter().map(|(_, server)| server.id).collect());
             return Ok([claimed].into_iter().chain(routines).collect());
         }
         if self.compute.is_still_running(plan) {
             return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
         }
-        let mut selected = self.compute.servers().filter(|vps| plan.selects(vps));
+        let mut selected = self.compute.servers().filter(|server| plan.selects(server));
         if self.compute.is_without_servers(plan) {
-            selected.try_for_each(|vps| self.refuse_if_at_site(vps))?;
+            selected.try_for_each(|server| self.refuse_if_at_site(server))?;
         }
         Ok(self.run_claimed_events(plan, None, 0, None))
     }
@@ -182,7 +182,7 @@ impl Rules<'_> {
 
     fn claim_run_for_first_copies(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let pending = self.compute.pending_in(plan);
-        let awaiting = self.compute.awaiting_first_copy(plan).map(|vps| vps.id);
+        let awaiting = self.compute.awaiting_first_copy(plan).map(|server| server.id);
         let servers = Vec::from_iter(awaiting.filter(|id| !pending.contains(id)));
         (!servers.is_empty() && plan.open_runs().count() < MAX_RUNS_BEFORE_FIRST_COPIES)
             .then(|| vec![self.run_for(plan, servers)])
@@ -213,11 +213,11 @@ impl Rules<'_> {
         missed: u32,
         skip: Option<SkipReason>,
     ) -> Vec<Event> {
-        let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
+        let selected = || self.compute.servers().filter(|server| skip.is_none() && plan.selects(server));
         let purpose = purpose_of(plan, &plan.schedule.destination);
-        let newest = |vps: &&Vps| {
+        let newest = |server: &&Server| {
             self.compute
-                .points_of(vps.id)
+                .points_of(server.id)
                 .iter()
                 .rfind(|point| point.purpose == purpose)
                 .map(|point| point.taken_at)
@@ -226,12 +226,12 @@ impl Rules<'_> {
         let mut servers = Vec::from_iter(self.compute.servers_for_run(plan).take_while(|_| skip.is_none()));
         servers.sort_by_cached_key(newest);
         let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
-        let servers = servers.into_iter().map(|vps| vps.id).collect();
+        let servers = servers.into_iter().map(|server| server.id).collect();
         let once =
-            selected().filter(|vps| !plan.is_replication() && vps.profile.exclusion == BackupExclusion::Next);
-        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|vps| {
-            let after = VpsSpec { exclusion: BackupExclusion::Never, ..vps.profile.clone() };
-            VpsChanged { vps: vps.id, after, before: vps.profile.clone(), is_live: false }.into()
+            selected().filter(|server| !plan.is_replication() && server.profile.exclusion == BackupExclusion::Next);
+        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|server| {
+            let after = ServerSpec { exclusion: BackupExclusion::Never, ..server.profile.clone() };
+            ServerChanged { server: server.id, after, before: server.profile.clone(), is_live: false }.into()
         });
         [RunClaimed { run, schedule, slot, missed, skip, servers }.into()]
             .into_iter()
@@ -244,11 +244,11 @@ impl Rules<'_> {
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
             |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
-        let is_free = |vps: &&Vps| {
-            !self.compute.routines.open.contains_key(&vps.id)
-                && !self.compute.is_in_update(vps.id)
-                && (self.compute.awaits_move(vps)
-                    || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job)))
+        let is_free = |server: &&Server| {
+            !self.compute.routines.open.contains_key(&server.id)
+                && !self.compute.is_in_update(server.id)
+                && (self.compute.awaits_move(server)
+                    || !self.compute.open_jobs().any(|job| job.server() == Some(server.id) && is_in_the_way(job)))
         };
         let (destination, limit_mbps) = &run.settings;
         // Copies side by side would each use the whole of a limited rate. So only the changes of
@@ -256,31 +256,31 @@ impl Rules<'_> {
         let own = Vec::from_iter(self.compute.open_copies_of(plan).take_while(|_| limit_mbps.is_some()));
         let waiting = own.iter().all(|job| self.is_slow(job)).then_some(&run.waiting)?;
         let purpose = purpose_of(plan, destination);
-        let fits_limit = |vps: &&Vps| {
-            own.is_empty() || self.compute.points_of(vps.id).iter().any(|point| point.purpose == purpose)
+        let fits_limit = |server: &&Server| {
+            own.is_empty() || self.compute.points_of(server.id).iter().any(|point| point.purpose == purpose)
         };
         let site = if let Destination::Site(site, _) = destination { Some(site) } else { None };
         let mut free =
-            waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free).filter(fits_limit);
+            waiting.iter().filter_map(|id| self.compute.server(*id)).filter(is_free).filter(fits_limit);
         let loads = OnceCell::new();
-        let (vps, (to, problem)) = free.find_map(|vps| {
-            [TransferKind::Incremental, TransferKind::Full].into_iter().find(|transfer_kind| self.may_send(vps, *transfer_kind))?;
-            let target = self.target_of(plan, vps, destination, &loads)?;
-            let transfer_kind = self.compute.transfer_kind_of_copy(vps, &target.0, &purpose);
-            let has_turn = self.may_send(vps, transfer_kind)
-                && self.may_receive(target.0.host, vps, transfer_kind)
-                && site.is_none_or(|site| self.compute.may_start_copy_to_site(site, vps, transfer_kind));
-            has_turn.then_some((vps, target))
+        let (server, (to, problem)) = free.find_map(|server| {
+            [TransferKind::Incremental, TransferKind::Full].into_iter().find(|transfer_kind| self.may_send(server, *transfer_kind))?;
+            let target = self.target_of(plan, server, destination, &loads)?;
+            let transfer_kind = self.compute.transfer_kind_of_copy(server, &target.0, &purpose);
+            let has_turn = self.may_send(server, transfer_kind)
+                && self.may_receive(target.0.host, server, transfer_kind)
+                && site.is_none_or(|site| self.compute.may_start_copy_to_site(site, server, transfer_kind));
+            has_turn.then_some((server, target))
         })?;
-        let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
+        let silent = [server.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
         let work = JobKind::Copy { run: run.id, to, purpose, limit_mbps: *limit_mbps };
-        let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
+        let started = self.job_started_event(Some(server.subject()), server.place.clone(), work);
         let planned = self.job_planned_event(&started);
         let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
-        let is_left_out = self.compute.awaits_move(vps)
-            || self.compute.has_outdated_volume(vps.id)
-            || (plan.follows_defaults && !plan.selects(vps));
+        let is_left_out = self.compute.awaits_move(server)
+            || self.compute.has_outdated_volume(server.id)
+            || (plan.follows_defaults && !plan.selects(server));
         let cancelled = is_left_out.then(|| JobOutcome::Cancelled(self.actor()));
         let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
@@ -298,42 +298,42 @@ impl Rules<'_> {
     fn target_of(
         &self,
         plan: &ScheduleState,
-        vps: &Vps,
+        server: &Server,
         destination: &Destination,
         loads: &OnceCell<Loads>,
     ) -> Option<(PoolRef, Option<Problem>)> {
-        let kind = self.compute.store_of(vps);
+        let kind = self.compute.store_of(server);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
         let host = || {
             let is_chosen = matches!(plan.schedule.destination, Destination::AnyHost(_));
             let best = is_chosen
-                .then(|| self.compute.best_target(plan, vps, loads.get_or_init(|| Loads::of(self.compute))));
-            best.flatten().or_else(|| self.compute.copy_host(plan, vps))
+                .then(|| self.compute.best_target(plan, server, loads.get_or_init(|| Loads::of(self.compute))));
+            best.flatten().or_else(|| self.compute.copy_host(plan, server))
         };
         Some(match (destination, kind) {
             (Destination::Host(..) | Destination::AnyHost(_), Some(kind)) if let Some(host) = host() => {
                 match self.compute.pool_of(host, kind) {
                     Ok(pool) => (PoolRef { host, pool: pool.name.clone() }, None),
                     Err(reason) => {
-                        (vps.place.clone(), missing(self.host_not_ready_error(host, &reason).to_string()))
+                        (server.place.clone(), missing(self.host_not_ready_error(host, &reason).to_string()))
                     }
                 }
             }
             (Destination::Host(..) | Destination::AnyHost(_), Some(_)) => {
-                (vps.place.clone(), missing("no other host can take the copy".to_owned()))
+                (server.place.clone(), missing("no other host can take the copy".to_owned()))
             }
             (Destination::Host(..) | Destination::AnyHost(_), None) => {
-                (vps.place.clone(), missing("the server has left its pool".to_owned()))
+                (server.place.clone(), missing("the server has left its pool".to_owned()))
             }
-            (Destination::Site(..), _) => (vps.place.clone(), None),
+            (Destination::Site(..), _) => (server.place.clone(), None),
             (Destination::Dataset(name), _) if self.compute.repository(name).is_some() => {
-                (vps.place.clone(), None)
+                (server.place.clone(), None)
             }
             (Destination::Dataset(name), kind) => {
                 let place = self.compute.dataset(name)?.place.clone();
                 let other = self.compute.pool(&place).map(|pool| pool.kind) != kind;
                 let detail =
-                    format!("the dataset {name} is of another store than the pool {}", vps.place.pool);
+                    format!("the dataset {name} is of another store than the pool {}", server.place.pool);
                 (place, other.then(|| missing(detail)).flatten())
             }
         })

@@ -39,8 +39,8 @@ impl<'a> Rules<'a> {
             Selection::All => self.rights.reaches_all(),
             Selection::Partition(partition) => self.rights.reaches(partition),
             Selection::Listed(servers) => {
-                let mut servers = servers.iter().filter_map(|id| self.compute.vps(*id));
-                servers.all(|vps| self.rights.reaches(&vps.profile.partition))
+                let mut servers = servers.iter().filter_map(|id| self.compute.server(*id));
+                servers.all(|server| self.rights.reaches(&server.profile.partition))
             }
         };
         allow(reaches_all, "the job includes servers of other customers; ask an administrator of all")
@@ -124,7 +124,7 @@ impl<'a> Rules<'a> {
                 let is_awaited =
                     |id| self.compute.jobs_awaiting(id).any(|plan| plan.schedule.name == schedule.name);
                 let mut present = servers.iter().filter(|id| !is_awaited(**id));
-                present.try_for_each(|id| self.vps(*id, Privilege::VpsRead).map(drop))?;
+                present.try_for_each(|id| self.server(*id, Privilege::ServerRead).map(drop))?;
             }
         }
         Ok(schedule)
@@ -192,7 +192,7 @@ impl<'a> Rules<'a> {
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
                 |base: &&RecoveryPoint| matches!(&base.purpose, SnapshotPurpose::Base(of) if *of == point.place);
-            self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
+            self.compute.points_of(point.server).iter().filter(is_base).chain([point])
         });
         Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
     }

@@ -13,13 +13,13 @@ use log_format::event::{
     Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, Privilege,
     Problem, ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
 };
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use crate::decide::Refused;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::compute::values::check_name;
 
 /// The most snapshots that a user can take of one server.
@@ -29,12 +29,12 @@ const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
 
 impl Compute {
     /// Finds a server's snapshot by its label.
-    pub fn labelled(&self, vps: VpsId, label: &str) -> Option<&RecoveryPoint> {
-        self.labelled_points(vps).find_map(|(own, point)| (own == label).then_some(point))
+    pub fn labelled(&self, server: ServerId, label: &str) -> Option<&RecoveryPoint> {
+        self.labelled_points(server).find_map(|(own, point)| (own == label).then_some(point))
     }
 
-    fn labelled_points(&self, vps: VpsId) -> impl Iterator<Item = (&str, &RecoveryPoint)> {
-        self.points_of(vps).iter().filter_map(|point| {
+    fn labelled_points(&self, server: ServerId) -> impl Iterator<Item = (&str, &RecoveryPoint)> {
+        self.points_of(server).iter().filter_map(|point| {
             if let SnapshotPurpose::Labelled(label) = &point.purpose {
                 Some((label.as_str(), point))
             } else {
@@ -44,28 +44,28 @@ impl Compute {
     }
 
     /// The labels of a server's snapshots, also of those that open jobs are about to take.
-    fn labels_of(&self, vps: VpsId) -> Vec<&str> {
-        let coming = self.open_jobs().filter(|job| job.vps() == Some(vps)).filter_map(Job::label);
-        self.labelled_points(vps).map(|(label, _)| label).chain(coming).collect()
+    fn labels_of(&self, server: ServerId) -> Vec<&str> {
+        let coming = self.open_jobs().filter(|job| job.server() == Some(server)).filter_map(Job::label);
+        self.labelled_points(server).map(|(label, _)| label).chain(coming).collect()
     }
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn take_snapshot(&self, id: VpsId, label: String) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
+    pub(in crate::decide::compute) fn take_snapshot(&self, id: ServerId, label: String) -> Decided {
+        let server = self.server(id, Privilege::ServerEdit)?;
         check_name("label", &label)?;
         if self.compute.labels_of(id).contains(&label.as_str()) {
             return Err(Refused::Exists("snapshot", label));
         }
-        self.require_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
-        self.require_quota_for_snapshot(vps)?;
-        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-        self.require_active_host(vps.place.host)?;
-        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Snapshot { label })
+        self.require_room_for_snapshot(server, MAX_SNAPSHOTS)?;
+        self.require_quota_for_snapshot(server)?;
+        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        self.require_active_host(server.place.host)?;
+        self.start(Some(server.subject()), server.place.clone(), JobKind::Snapshot { label })
     }
 
-    pub(in crate::decide::compute) fn remove_snapshot(&self, id: VpsId, label: &str) -> Decided {
-        let subject = self.vps(id, Privilege::VpsEdit)?.subject();
+    pub(in crate::decide::compute) fn remove_snapshot(&self, id: ServerId, label: &str) -> Decided {
+        let subject = self.server(id, Privilege::ServerEdit)?.subject();
         let point = self.compute.labelled(id, label);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", label.to_owned()))?;
         if self.is_used_by_open_job(point) {
@@ -77,11 +77,11 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn roll_back(&self, id: RecoveryPointId) -> Decided {
         let point = self.point(id)?;
-        let vps = self.vps(point.vps, Privilege::VpsEdit).map_err(|refused| {
+        let server = self.server(point.server, Privilege::ServerEdit).map_err(|refused| {
             let name = self.compute.subject_of(point).name;
             let detail =
                 format!("{name} was deleted, so there is nothing to replace; restore it as a new server");
-            if self.compute.vps(point.vps).is_none() {
+            if self.compute.server(point.server).is_none() {
                 Refused::Conflict("vps_deleted", detail)
             } else {
                 refused
@@ -96,26 +96,26 @@ impl Rules<'_> {
             return Err(Refused::Conflict("in_repository", detail));
         }
         // The server's own pool may still hold the same snapshot as the base of its next copy.
-        let nearest = self.compute.point(vps.id, id, &vps.place).unwrap_or(point);
-        let from = if is_in_repository { &vps.place } else { &nearest.place };
-        self.require_active_host(vps.place.host)?;
+        let nearest = self.compute.point(server.id, id, &server.place).unwrap_or(point);
+        let from = if is_in_repository { &server.place } else { &nearest.place };
+        self.require_active_host(server.place.host)?;
         self.require_active_host(from.host)?;
-        let label = self.label_for_replaced_data(vps, "before-rollback-")?;
-        self.require_quota_for_snapshot(vps)?;
-        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
+        let label = self.label_for_replaced_data(server, "before-rollback-")?;
+        self.require_quota_for_snapshot(server)?;
+        let mut events = self.end_jobs_or_refuse(server, |job| job.run().is_some())?;
         let work = JobKind::Rollback { point: id, from: from.clone(), label };
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
         Ok(events)
     }
 
     /// The label for the snapshot that keeps the data which a job replaces: `prefix` and a number.
     pub(in crate::decide::compute) fn label_for_replaced_data(
         &self,
-        vps: &Vps,
+        server: &Server,
         prefix: &str,
     ) -> Result<String, Refused> {
-        self.require_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
-        let labels = self.compute.labels_of(vps.id);
+        self.require_room_for_snapshot(server, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
+        let labels = self.compute.labels_of(server.id);
         let number = labels.iter().filter_map(|label| label.strip_prefix(prefix)?.parse::<u32>().ok());
         let label = format!("{prefix}{}", u64::from(number.max().unwrap_or(0)) + 1);
         if labels.contains(&label.as_str()) { Err(Refused::Exists("snapshot", label)) } else { Ok(label) }
@@ -123,10 +123,10 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn require_room_for_snapshot(
         &self,
-        vps: &Vps,
+        server: &Server,
         most: usize,
     ) -> Result<(), Refused> {
-        let (count, name) = (self.compute.labels_of(vps.id).len(), &vps.profile.name);
+        let (count, name) = (self.compute.labels_of(server.id).len(), &server.profile.name);
         let detail = format!(
             "{name} has {count} snapshots; remove one with `palisade server snapshot {name} LABEL --remove`"
         );
@@ -136,11 +136,11 @@ impl Rules<'_> {
     /// Records the snapshot that this step has taken, if the job has a label for it. That way a
     /// rollback has the old data in the log before it replaces the volume.
     pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, job: &Job, done: Step) -> Option<Event> {
-        let (vps, label) = (self.compute.vps(job.vps()?)?, job.label()?);
+        let (server, label) = (self.compute.server(job.server()?)?, job.label()?);
         let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| job.point())?;
         let (place, purpose) = (job.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
-        let (taken_at, profile) = (self.to_clock_time(self.now.log), vps.profile.clone());
-        Some(RecoveryPointKept { point: RecoveryPoint { vps: vps.id, id, place, purpose, taken_at, profile } }.into())
+        let (taken_at, profile) = (self.to_clock_time(self.now.log), server.profile.clone());
+        Some(RecoveryPointKept { point: RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile } }.into())
     }
 
     /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.
@@ -184,5 +184,5 @@ pub(in crate::decide::compute) fn temporary_snapshots_of(job: &Job) -> Vec<Lefto
     let is_kept = job.result_of(Step::Snapshot).or(job.result_of(Step::LastSnapshot)).is_some();
     let sent = job.source_point().filter(|_| job.steps().contains(&Step::Send));
     let points = (!is_kept).then(|| job.point()).into_iter().chain(sent);
-    points.filter_map(|point| Some(leftover_in(&job.at, job.vps()?, LeftoverKind::Snapshot(point)))).collect()
+    points.filter_map(|point| Some(leftover_in(&job.at, job.server()?, LeftoverKind::Snapshot(point)))).collect()
 }

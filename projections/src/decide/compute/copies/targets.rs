@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// How long a host that has stopped in order keeps its copies. A restart takes less, and another
 /// host would need all the data.
@@ -19,18 +19,18 @@ const SUDDEN_ABSENCE: Duration = Duration::from_secs(5 * 60);
 
 impl Compute {
     /// The host to which a job last tried to copy a server, or else the one with its newest point.
-    fn last_target(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
-        let newest = || self.replicas(vps).next_back().map(|point| point.place.host);
-        plan.copied_to.get(&vps.id).copied().or_else(newest).filter(|host| *host != vps.place.host)
+    fn last_target(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
+        let newest = || self.replicas(server).next_back().map(|point| point.place.host);
+        plan.copied_to.get(&server.id).copied().or_else(newest).filter(|host| *host != server.place.host)
     }
 
     /// The last target, unless it has to be replaced. It may be away for a moment.
-    pub(super) fn kept_target(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
-        self.last_target(plan, vps).filter(|host| {
+    pub(super) fn kept_target(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
+        self.last_target(plan, server).filter(|host| {
             let now = self.routines.round_at.max(plan.claimed_until);
             let is_expected = self.expected_until(*host).is_some_and(|end| now < end);
-            let has_left_it = vps.former_place.as_ref().is_some_and(|place| place.host == *host);
-            match self.pool_for_copy(*host, vps) {
+            let has_left_it = server.former_place.as_ref().is_some_and(|place| place.host == *host);
+            match self.pool_for_copy(*host, server) {
                 Some(_) => !(has_left_it && self.is_draining(*host)),
                 None => is_expected && !has_left_it,
             }
@@ -59,91 +59,91 @@ impl Compute {
     }
 
     /// The pool in which a host could take a copy of a server now.
-    fn pool_for_copy(&self, host: HostId, vps: &Vps) -> Option<PoolRef> {
-        let pool = self.pool_of(host, self.store_of(vps)?).ok()?;
+    fn pool_for_copy(&self, host: HostId, server: &Server) -> Option<PoolRef> {
+        let pool = self.pool_of(host, self.store_of(server)?).ok()?;
         let place = PoolRef { host, pool: pool.name.clone() };
-        (host != vps.place.host && !self.is_away(host) && self.why_cannot_serve(&place, &[]).is_none())
+        (host != server.place.host && !self.is_away(host) && self.why_cannot_serve(&place, &[]).is_none())
             .then_some(place)
     }
 
     /// Whether any other host has a pool for a server's copies, also if it is away.
-    pub(crate) fn has_host_for_copies(&self, vps: &Vps) -> bool {
-        let kind = self.store_of(vps);
+    pub(crate) fn has_host_for_copies(&self, server: &Server) -> bool {
+        let kind = self.store_of(server);
         let others =
-            self.hosts.iter().filter(|(host, _)| **host != vps.place.host && !self.is_removed(**host));
+            self.hosts.iter().filter(|(host, _)| **host != server.place.host && !self.is_removed(**host));
         others.flat_map(|(_, known)| &known.capabilities.pools).any(|pool| Some(pool.kind) == kind)
     }
 
     /// The pools among which the next copy's is chosen; none while the target is expected back.
-    fn candidates(&self, plan: &ScheduleState, vps: &Vps) -> impl Iterator<Item = PoolRef> {
-        let all = || self.engine_hosts().filter_map(|host| self.pool_for_copy(host, vps));
-        let kept = self.kept_target(plan, vps);
-        let is_awaited = kept.is_some_and(|kept| self.pool_for_copy(kept, vps).is_none());
-        let replaced = self.last_target(plan, vps).filter(|_| kept.is_none() && all().nth(1).is_some());
+    fn candidates(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
+        let all = || self.engine_hosts().filter_map(|host| self.pool_for_copy(host, server));
+        let kept = self.kept_target(plan, server);
+        let is_awaited = kept.is_some_and(|kept| self.pool_for_copy(kept, server).is_none());
+        let replaced = self.last_target(plan, server).filter(|_| kept.is_none() && all().nth(1).is_some());
         all().take_while(move |_| !is_awaited).filter(move |place| Some(place.host) != replaced)
     }
 
     /// Whether a copy of a server could begin now.
-    pub(super) fn has_target(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        !self.is_away(vps.place.host) && self.candidates(plan, vps).next().is_some()
+    pub(super) fn has_target(&self, plan: &ScheduleState, server: &Server) -> bool {
+        !self.is_away(server.place.host) && self.candidates(plan, server).next().is_some()
     }
 
     /// Whether a server does not wait for its next time, since it has no target that stays. The
     /// failovers from a dead target come first.
-    pub(super) fn awaits_target(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        let last = plan.copied_to.get(&vps.id).copied();
+    pub(super) fn awaits_target(&self, plan: &ScheduleState, server: &Server) -> bool {
+        let last = plan.copied_to.get(&server.id).copied();
         let awaits_start_time = last.is_none() && Some(plan.claimed_until) < plan.first_slot;
-        if awaits_start_time || (last.is_some() && self.kept_target(plan, vps).is_some()) {
+        if awaits_start_time || (last.is_some() && self.kept_target(plan, server).is_some()) {
             return false;
         }
-        self.candidates(plan, vps).any(|place| Some(place.host) != last)
+        self.candidates(plan, server).any(|place| Some(place.host) != last)
             && !self.open_jobs().any(|job| job.is_failover() && Some(job.at.host) == last)
     }
 
     /// Whether a host needs only a server's changes: it has a recovery point that the server's pool
     /// has too, or a snapshot from the time when the server ran there.
-    pub(super) fn needs_only_changes(&self, vps: &Vps, host: HostId) -> bool {
-        self.points_of(vps.id).iter().any(|point| {
+    pub(super) fn needs_only_changes(&self, server: &Server, host: HostId) -> bool {
+        self.points_of(server.id).iter().any(|point| {
             let is_replica = matches!(point.purpose, SnapshotPurpose::Replica(_));
             point.place.host == host
-                && (is_replica || vps.former_place.as_ref() == Some(&point.place))
-                && self.point(vps.id, point.id, &vps.place).is_some()
+                && (is_replica || server.former_place.as_ref() == Some(&point.place))
+                && self.point(server.id, point.id, &server.place).is_some()
         })
     }
 
     /// Whether a task sends a server whole, although a host that needs only the changes is back.
     pub(in crate::decide::compute) fn is_needless_copy(&self, job: &Job) -> Option<bool> {
         let JobKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
-        let (plan, vps) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.vps(job.vps()?)?);
-        let is_back = |place: PoolRef| self.needs_only_changes(vps, place.host);
-        (!self.needs_only_changes(vps, to.host) && self.candidates(plan, vps).any(is_back)).then_some(())?;
+        let (plan, server) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.server(job.server()?)?);
+        let is_back = |place: PoolRef| self.needs_only_changes(server, place.host);
+        (!self.needs_only_changes(server, to.host) && self.candidates(plan, server).any(is_back)).then_some(())?;
         #[cfg(bug = "returned_target_unused")]
         (!log_format::planted::is_on("returned_target_unused")).then_some(())?;
-        Some(self.needs_only_changes(vps, self.best_target(plan, vps, &Loads::of(self))?))
+        Some(self.needs_only_changes(server, self.best_target(plan, server, &Loads::of(self))?))
     }
 
     /// The host for a server's next copy. The present one stays, unless another could take the
     /// server over and it could not, or it breaks what the server's settings ask for. The server's
     /// former host comes before it, so that a failback has little to copy, and so does any host that
     /// spares a full copy.
-    pub(super) fn best_target(&self, plan: &ScheduleState, vps: &Vps, loads: &Loads) -> Option<HostId> {
-        let (present, store) = (self.kept_target(plan, vps), self.store_of(vps));
-        let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
+    pub(super) fn best_target(&self, plan: &ScheduleState, server: &Server, loads: &Loads) -> Option<HostId> {
+        let (present, store) = (self.kept_target(plan, server), self.store_of(server));
+        let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
         let rank = |place: &PoolRef| {
             let (host, is_other) = (place.host, Some(place.host) != present);
-            let carried = loads.after_failover(vps, host);
+            let carried = loads.after_failover(server, host);
             let unfit = (
-                self.usable_pool(host, Requirements { store, ..Requirements::of(&vps.profile) }).is_none(),
-                !is_other && plan.failing.contains(&vps.id) && !has_points(host),
-                !self.has_room_beside(place, &vps.profile, carried.saturating_sub(vps.profile.memory_bytes)),
+                self.usable_pool(host, Requirements { store, ..Requirements::of(&server.profile) }).is_none(),
+                !is_other && plan.failing.contains(&server.id) && !has_points(host),
+                !self.has_room_beside(place, &server.profile, carried.saturating_sub(server.profile.memory_bytes)),
                 is_other && (self.is_draining(host) || self.is_nearly_full(place)),
             );
-            let has_base = self.needs_only_changes(vps, host);
-            let has_left_it = vps.former_place.as_ref().is_some_and(|former| former.host == host);
+            let has_base = self.needs_only_changes(server, host);
+            let has_left_it = server.former_place.as_ref().is_some_and(|former| former.host == host);
             let cost = (!(has_base && has_left_it && !self.is_draining(host)), !has_base, is_other);
-            (unfit, loads.affinity_violations_of_copy(vps, host), cost, self.share_of(host, carried))
+            (unfit, loads.affinity_violations_of_copy(server, host), cost, self.share_of(host, carried))
         };
-        self.candidates(plan, vps).min_by_key(rank).map(|place| place.host)
+        self.candidates(plan, server).min_by_key(rank).map(|place| place.host)
     }
 }
 

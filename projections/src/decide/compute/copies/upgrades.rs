@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use log_format::event::{
     Actor, BlockScope, ChoicesFound, Defaults, DefaultsSet, Event, SettingChange, SettingsChanged,
-    VpsChanged, VpsOption,
+    ServerChanged, ServerOption,
 };
 
 use crate::decide::Model;
 use crate::decide::compute::command::Choice;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 impl Model {
     /// Whether a safe default is due, so that the leader should submit `Report::FirstDefaults`.
@@ -31,14 +31,14 @@ impl Model {
     }
 
     /// One that does not serve would be restarted at once, so it waits until it does.
-    fn server_awaiting_restarts(&self) -> Option<&Vps> {
+    fn server_awaiting_restarts(&self) -> Option<&Server> {
         let compute = self.compute();
         if !compute.choices.knows_earlier {
             return None;
         }
-        let mut servers = compute.choices.open.iter().filter_map(|choice| compute.vps(choice.server()?));
-        servers.find(|vps| {
-            compute.state_of(vps) == VpsState::Running && compute.outages().open_of(vps.id).is_none()
+        let mut servers = compute.choices.open.iter().filter_map(|choice| compute.server(choice.server()?));
+        servers.find(|server| {
+            compute.state_of(server) == ServerPhase::Running && compute.outages().open_of(server.id).is_none()
         })
     }
 }
@@ -72,10 +72,10 @@ impl Rules<'_> {
 
     /// The host keeps this option to itself, so the server runs on untouched.
     fn switch_restarts_on(&self) -> Option<Vec<Event>> {
-        let vps = self.model.server_awaiting_restarts()?;
-        let mut after = vps.profile.clone();
-        after.set(VpsOption::RestartWhenSilent(true));
-        Some(vec![VpsChanged { vps: vps.id, before: vps.profile.clone(), after, is_live: false }.into()])
+        let server = self.model.server_awaiting_restarts()?;
+        let mut after = server.profile.clone();
+        after.set(ServerOption::RestartWhenSilent(true));
+        Some(vec![ServerChanged { server: server.id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
     pub(in crate::decide::compute) fn record_earlier_choices(

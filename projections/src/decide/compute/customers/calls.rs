@@ -46,7 +46,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_calls(&self, change: RetentionChange) -> Decided {
         let RetentionChange { partition, message_days, summary_days, size_bytes } = change;
         let limit = if let Some(partition) = &partition {
-            self.rights.require_in(partition, Privilege::VpsEdit)?;
+            self.rights.require_in(partition, Privilege::ServerEdit)?;
             self.check_partition(partition)?;
             self.compute.call_retention(None)
         } else {
@@ -110,11 +110,11 @@ impl Rules<'_> {
         let former = self
             .compute
             .former_calls()
-            .filter(|calls| calls.vps == id && self.rights.reaches(calls.partition));
+            .filter(|calls| calls.server == id && self.rights.reaches(calls.partition));
         let mut owners =
             Vec::from_iter(former.map(|calls| (calls.name.to_owned(), calls.partition.to_owned())));
-        match self.vps(id, Privilege::CallsRead) {
-            Ok(vps) => owners.push((vps.profile.name.clone(), vps.profile.partition.clone())),
+        match self.server(id, Privilege::CallsRead) {
+            Ok(server) => owners.push((server.profile.name.clone(), server.profile.partition.clone())),
             Err(refused) if owners.is_empty() => return Err(refused),
             Err(_) => {}
         }

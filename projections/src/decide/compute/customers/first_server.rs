@@ -1,12 +1,12 @@
 //! What a new customer's first server gets besides its settings: the offer of its network to the
 //! customer, and copies.
 
-use log_format::event::{BackupTarget, ReplicationInterval, Destination, Privilege, VpsOption};
+use log_format::event::{BackupTarget, ReplicationInterval, Destination, Privilege, ServerOption};
 
 use crate::decide::SYSTEM;
-use crate::decide::compute::command::VpsChange;
+use crate::decide::compute::command::ServerChange;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// The minutes between the copies of a new customer's server that no job would copy.
 const COPY_MINUTES: u16 = 60;
@@ -26,23 +26,23 @@ pub enum NoCopiesReason {
 
 impl Compute {
     /// The job that backs a server up, or that copies it to another host.
-    pub fn job_that_protects(&self, vps: &Vps, is_backup: bool) -> Option<String> {
+    pub fn job_that_protects(&self, server: &Server, is_backup: bool) -> Option<String> {
         let copies_it = |plan: &&ScheduleState| {
             let is_own_host =
-                matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
+                matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host);
             // With defaults, a job to a site does not stand for copies to a host.
             let is_of_kind = plan.is_replication() != is_backup
                 && (is_backup || self.defaults().is_none() || plan.schedule.destination.is_host());
             plan.schedule.is_enabled
-                && plan.selects(vps)
+                && plan.selects(server)
                 && is_of_kind
                 && !is_own_host
                 && !plan.is_of_cluster()
         };
         let of_cluster = if is_backup {
-            vps.safety.backups.clone()
-        } else if self.has_other_host_for(vps) {
-            vps.safety.copy_job().cloned()
+            server.safety.backups.clone()
+        } else if self.has_other_host_for(server) {
+            server.safety.copy_job().cloned()
         } else {
             None
         };
@@ -50,15 +50,15 @@ impl Compute {
     }
 
     /// The setting that gives a server such a job.
-    pub fn option_that_protects(&self, vps: &Vps, is_backup: bool) -> Result<VpsOption, NoCopiesReason> {
+    pub fn option_that_protects(&self, server: &Server, is_backup: bool) -> Result<ServerOption, NoCopiesReason> {
         if is_backup {
-            return self.first_dataset().map(|name| VpsOption::Backup(BackupTarget::Dataset(name.clone())));
+            return self.first_dataset().map(|name| ServerOption::Backup(BackupTarget::Dataset(name.clone())));
         }
         if self.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
             return Err(NoCopiesReason::CopiesOff);
         }
-        let option = VpsOption::CopyEvery(ReplicationInterval::Minutes(COPY_MINUTES));
-        self.has_other_host_for(vps).then_some(option).ok_or(NoCopiesReason::NoOtherHost)
+        let option = ServerOption::CopyEvery(ReplicationInterval::Minutes(COPY_MINUTES));
+        self.has_other_host_for(server).then_some(option).ok_or(NoCopiesReason::NoOtherHost)
     }
 
     fn first_dataset(&self) -> Result<&String, NoCopiesReason> {
@@ -72,12 +72,12 @@ impl Compute {
         }
     }
 
-    fn has_other_host_for(&self, vps: &Vps) -> bool {
+    fn has_other_host_for(&self, server: &Server) -> bool {
         let has_pool = |host| {
             let mut pools = self.host(host).into_iter().flat_map(|known| &known.capabilities.pools);
-            pools.any(|pool| Some(pool.kind) == self.store_of(vps))
+            pools.any(|pool| Some(pool.kind) == self.store_of(server))
         };
-        self.engine_hosts().any(|host| host != vps.place.host && !self.is_away(host) && has_pool(host))
+        self.engine_hosts().any(|host| host != server.place.host && !self.is_away(host) && has_pool(host))
     }
 }
 
@@ -86,21 +86,21 @@ impl Rules<'_> {
     /// out, and does not refuse him.
     pub(super) fn equip_first_server(&self, partition: &str, wants_copies: bool) -> Decided {
         self.require_customer(partition, Privilege::PartitionEdit)?;
-        let Some(vps) = self.compute.servers().find(|vps| vps.profile.partition == partition) else {
+        let Some(server) = self.compute.servers().find(|server| server.profile.partition == partition) else {
             return Ok(Vec::new());
         };
         let mut events = Vec::new();
-        let network = self.compute.networks_of(&vps.profile).next();
+        let network = self.compute.networks_of(&server.profile).next();
         if let Some(network) = network.filter(|network| network.partition == SYSTEM) {
             events.extend(self.offer_network_to(partition.to_owned(), &network.name).unwrap_or_default());
         }
-        let is_missing = |is_backup: &bool| self.compute.job_that_protects(vps, *is_backup).is_none();
+        let is_missing = |is_backup: &bool| self.compute.job_that_protects(server, *is_backup).is_none();
         let missing = [false, true].into_iter().filter(is_missing);
         let options = Vec::from_iter(
-            missing.filter_map(|is_backup| self.compute.option_that_protects(vps, is_backup).ok()),
+            missing.filter_map(|is_backup| self.compute.option_that_protects(server, is_backup).ok()),
         );
         if wants_copies && !options.is_empty() {
-            events.extend(self.change(vps.id, VpsChange::default(), options).unwrap_or_default());
+            events.extend(self.change(server.id, ServerChange::default(), options).unwrap_or_default());
         }
         Ok(events)
     }

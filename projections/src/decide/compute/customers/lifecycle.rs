@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use log_format::event::{
     AccountEvent, ComputeEvent, Event, Feature, JobKind, PartitionRemoved, PartitionResumed,
     PartitionSuspended, RecoveryPoint, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
-    VpsChanged, VpsNetwork, VpsPowerSet, VpsSpec,
+    ServerChanged, ServerNetwork, ServerPowerSet, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::access::values::check_text;
@@ -16,7 +16,7 @@ use crate::decide::compute::command::PartitionCommand;
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::kept::CustomerStage;
-use crate::decide::compute::state::{Compute, ScheduleState, Vps, VpsState};
+use crate::decide::compute::state::{Compute, ScheduleState, Server, ServerPhase};
 use crate::decide::{Accounts, ApiToken, Refused, SYSTEM, User};
 
 /// The most servers that a suspension stops; a log entry holds 1,024 events.
@@ -28,13 +28,13 @@ const MAX_ENDED_SESSIONS: usize = 2_048;
 #[derive(Debug, Clone)]
 pub struct Contents<'a> {
     /// Its virtual servers.
-    pub servers: Vec<&'a Vps>,
+    pub servers: Vec<&'a Server>,
     /// The snapshots, recovery points and backups of its servers, also of deleted ones.
     pub copies: Vec<&'a RecoveryPoint>,
     /// The replication and backup jobs that select the partition.
     pub jobs: Vec<&'a ScheduleState>,
     /// Its own networks.
-    pub networks: Vec<&'a VpsNetwork>,
+    pub networks: Vec<&'a ServerNetwork>,
     /// Its users. One who has further partitions stays, and loses this one.
     pub users: Vec<&'a User>,
     /// Its own roles.
@@ -54,7 +54,7 @@ impl Compute {
         let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Partition(own) if own == partition);
         let names_it = |user: &&User| user.profile.partitions.iter().any(|own| own == partition);
         Contents {
-            servers: self.servers().filter(|vps| vps.profile.partition == partition).collect(),
+            servers: self.servers().filter(|server| server.profile.partition == partition).collect(),
             copies: self.points().filter(|point| point.profile.partition == partition).collect(),
             jobs: self.plans().filter(selects_it).collect(),
             networks: self.networks().filter(|network| network.partition == partition).collect(),
@@ -78,11 +78,11 @@ impl Compute {
     /// `after` is `None` for one that is removed.
     pub(in crate::decide::compute) fn note_holder(
         &mut self,
-        id: VpsId,
-        after: Option<&VpsSpec>,
+        id: ServerId,
+        after: Option<&ServerSpec>,
         at: Timestamp,
     ) {
-        if let Some(before) = self.servers.get(&id).map(|vps| &vps.profile) {
+        if let Some(before) = self.servers.get(&id).map(|server| &server.profile) {
             let same = after.filter(|after| after.partition == before.partition);
             for own in
                 before.addresses().filter(|own| same.is_none_or(|after| !after.has_address(own.address)))
@@ -106,11 +106,11 @@ impl Compute {
     /// The copies of a server go with it to another partition.
     pub(in crate::decide::compute) fn hand_over_copies(
         &mut self,
-        VpsChanged { vps, before, after, .. }: &VpsChanged,
+        ServerChanged { server, before, after, .. }: &ServerChanged,
     ) {
-        let copies = self.points.get_mut(vps).filter(|_| before.partition != after.partition);
+        let copies = self.points.get_mut(server).filter(|_| before.partition != after.partition);
         copies.into_iter().flatten().for_each(|point| point.profile.partition.clone_from(&after.partition));
-        let abandoned = self.abandoned.values_mut().filter(|(id, _)| id == vps);
+        let abandoned = self.abandoned.values_mut().filter(|(id, _)| id == server);
         abandoned.for_each(|(_, spec)| spec.partition.clone_from(&after.partition));
     }
 
@@ -184,7 +184,7 @@ impl Rules<'_> {
             PartitionCommand::Undelete(removed_at, name) => {
                 self.undelete_customer(&partition, removed_at, name)
             }
-            PartitionCommand::TakeServer(vps) => self.give_server(partition, vps),
+            PartitionCommand::TakeServer(server) => self.give_server(partition, server),
             PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
             PartitionCommand::Equip(wants_copies) => self.equip_first_server(&partition, wants_copies),
         }
@@ -220,21 +220,21 @@ impl Rules<'_> {
         {
             return Ok(Vec::new());
         }
-        let runs_at_site = |vps: &Vps| self.compute.taken_over_by(vps.id).is_some_and(|away| !away.is_off);
-        let own = self.compute.servers().filter(|vps| vps.profile.partition == partition);
-        let on = Vec::from_iter(own.filter(|vps| vps.is_on || runs_at_site(vps)));
+        let runs_at_site = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| !away.is_off);
+        let own = self.compute.servers().filter(|server| server.profile.partition == partition);
+        let on = Vec::from_iter(own.filter(|server| server.is_on || runs_at_site(server)));
         if MAX_STOPPED < on.len() {
             let detail = format!("{partition} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::Conflict("list_full", detail));
         }
         let running =
-            before.map_or_else(|| on.iter().map(|vps| vps.id).collect(), |before| before.running.clone());
+            before.map_or_else(|| on.iter().map(|server| server.id).collect(), |before| before.running.clone());
         let ended = self.end_sessions_of(&partition);
         let suspended =
             PartitionSuspended { partition, reason: reason.unwrap_or_default(), running, is_removed };
         Ok([suspended.into()]
             .into_iter()
-            .chain(on.into_iter().filter(|vps| vps.is_on).map(|vps| self.power(vps, false)))
+            .chain(on.into_iter().filter(|server| server.is_on).map(|server| self.power(server, false)))
             .chain(ended)
             .collect())
     }
@@ -256,14 +256,14 @@ impl Rules<'_> {
     fn resume(&self, partition: String) -> Decided {
         self.require_right_to_manage(&partition)?;
         let Some(suspension) = self.model.accounts.suspension(&partition) else { return Ok(Vec::new()) };
-        let may_start = |vps: &&Vps| {
-            vps.profile.partition == partition
-                && self.compute.state_of(vps) != VpsState::Deleting
-                && self.refuse_if_at_site(vps).is_ok()
-                && !vps.was_stopped_at_site
+        let may_start = |server: &&Server| {
+            server.profile.partition == partition
+                && self.compute.state_of(server) != ServerPhase::Deleting
+                && self.refuse_if_at_site(server).is_ok()
+                && !server.was_stopped_at_site
         };
-        let ran = suspension.running.iter().filter_map(|id| self.compute.vps(*id)).filter(may_start);
-        let started = Vec::from_iter(ran.map(|vps| self.power(vps, true)));
+        let ran = suspension.running.iter().filter_map(|id| self.compute.server(*id)).filter(may_start);
+        let started = Vec::from_iter(ran.map(|server| self.power(server, true)));
         Ok([vec![PartitionResumed { partition }.into()], started].concat())
     }
 
@@ -281,12 +281,12 @@ impl Rules<'_> {
     /// The suspended partition in which an event would start a server.
     pub(in crate::decide::compute) fn suspension_against<'e>(&self, event: &'e Event) -> Option<&'e String> {
         let Event::Compute(event) = event else { return None };
-        let partition = if let ComputeEvent::VpsPowerSet(set) = &**event {
+        let partition = if let ComputeEvent::ServerPowerSet(set) = &**event {
             set.is_on.then_some(&set.subject.partition)
-        } else if let ComputeEvent::VpsAdded(added) = &**event {
+        } else if let ComputeEvent::ServerAdded(added) = &**event {
             added.is_on.then_some(&added.profile.partition)
-        } else if let ComputeEvent::VpsChanged(changed) = &**event {
-            let is_on = self.compute.vps(changed.vps).is_some_and(|vps| vps.is_on);
+        } else if let ComputeEvent::ServerChanged(changed) = &**event {
+            let is_on = self.compute.server(changed.server).is_some_and(|server| server.is_on);
             (is_on && changed.before.partition != changed.after.partition).then_some(&changed.after.partition)
         } else {
             None
@@ -306,14 +306,14 @@ impl Rules<'_> {
     /// Refuses a server with an address in the network of another customer.
     pub(in crate::decide::compute) fn refuse_foreign_network(
         &self,
-        spec: &VpsSpec,
+        spec: &ServerSpec,
         advice: &str,
     ) -> Result<(), Refused> {
         let is_foreign =
-            |network: &&VpsNetwork| ![SYSTEM, &spec.partition].contains(&network.partition.as_str());
+            |network: &&ServerNetwork| ![SYSTEM, &spec.partition].contains(&network.partition.as_str());
         self.compute.networks_of(spec).find(is_foreign).map_or(
             Ok(()),
-            |VpsNetwork { name, partition, .. }| {
+            |ServerNetwork { name, partition, .. }| {
                 let detail =
                     format!("{} has an address in {name}, a network of {partition}; {advice}", spec.name);
                 Err(Refused::Conflict("still_in_use", detail))
@@ -321,32 +321,32 @@ impl Rules<'_> {
         )
     }
 
-    fn give_server(&self, partition: String, id: VpsId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
+    fn give_server(&self, partition: String, id: ServerId) -> Decided {
+        let server = self.server(id, Privilege::ServerEdit)?;
         self.require_right_to_hand_over(&partition)?;
-        if vps.profile.partition == partition {
+        if server.profile.partition == partition {
             return Ok(Vec::new());
         }
         // A copy takes the settings that its server has when it ends.
-        self.refuse_if_busy(vps, |job| {
+        self.refuse_if_busy(server, |job| {
             !matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
         })?;
-        self.refuse_if_at_site(vps)?;
-        let mut after = VpsSpec { partition, ..vps.profile.clone() };
+        self.refuse_if_at_site(server)?;
+        let mut after = ServerSpec { partition, ..server.profile.clone() };
         let advice = "first give it one in a network of the provider, with `palisade server address set`";
         self.refuse_foreign_network(&after, advice)?;
         self.compute.add_limits_for_quotas(&mut after);
-        self.add_customers_limits(&mut after, &vps.place, None);
+        self.add_customers_limits(&mut after, &server.place, None);
         let named = name_all_endpoints(&after);
-        let (removals, lost) = self.leave_names_behind(vps, &after.partition);
-        let changed = VpsChanged { vps: id, after, before: vps.profile.clone(), is_live: false };
+        let (removals, lost) = self.leave_names_behind(server, &after.partition);
+        let changed = ServerChanged { server: id, after, before: server.profile.clone(), is_live: false };
         // The server's snapshots and backups go with it, and have its keys too.
-        let exposed = self.compute.keys_exposed(vps.subject(), true, self.now.clock);
+        let exposed = self.compute.keys_exposed(server.subject(), true, self.now.clock);
         Ok([removals, vec![changed.into()], named, Vec::from_iter(lost), Vec::from_iter(exposed)].concat())
     }
 
-    fn power(&self, vps: &Vps, is_on: bool) -> Event {
-        VpsPowerSet { subject: vps.subject(), is_on, grace_seconds: self.compute.grace_for_provider(vps) }
+    fn power(&self, server: &Server, is_on: bool) -> Event {
+        ServerPowerSet { subject: server.subject(), is_on, grace_seconds: self.compute.grace_for_provider(server) }
             .into()
     }
 }

@@ -2,14 +2,14 @@
 //! them by deleting a server and making it again.
 
 use log_format::event::{
-    EngineKind, Event, LimitsImposed, PoolRef, Privilege, StoreKind, VpsChanged, VpsOption, VpsSpec,
+    EngineKind, Event, LimitsImposed, PoolRef, Privilege, StoreKind, ServerChanged, ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::options::{check_option, is_looser};
 use crate::decide::compute::state::customer_limits::{Imposed, Limits};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::compute::values::DEFAULT_GRACE;
 use crate::decide::{Refused, SYSTEM};
 
@@ -26,29 +26,29 @@ impl Compute {
     }
 
     /// Whether a server's customer is suspended.
-    pub fn is_suspended(&self, vps: &Vps) -> bool {
-        self.customer_limits.suspended.contains(&vps.profile.partition)
+    pub fn is_suspended(&self, server: &Server) -> bool {
+        self.customer_limits.suspended.contains(&server.profile.partition)
     }
 
     /// The seconds that an order of the provider waits for a server to shut down. A longer grace
     /// period than the default counts only if the provider has given it.
-    pub fn grace_for_provider(&self, vps: &Vps) -> u32 {
-        let given = self.customer_limits.of_servers.get(&vps.id).map_or(0, |imposed| imposed.grace_seconds);
-        let own = vps.profile.grace_seconds;
-        if vps.profile.partition == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
+    pub fn grace_for_provider(&self, server: &Server) -> u32 {
+        let given = self.customer_limits.of_servers.get(&server.id).map_or(0, |imposed| imposed.grace_seconds);
+        let own = server.profile.grace_seconds;
+        if server.profile.partition == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
     }
 
     /// Lowers a server's limits to these, as far as its engine and its pool can keep them.
     pub(in crate::decide::compute) fn tighten(
         &self,
-        spec: &mut VpsSpec,
+        spec: &mut ServerSpec,
         place: &PoolRef,
-        limits: &[VpsOption],
+        limits: &[ServerOption],
     ) {
         let is_zfs = self.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
         for limit in limits {
-            let is_of_container = matches!(limit, VpsOption::Processes(_) | VpsOption::Swap(_));
-            let is_kept = !(is_zfs && matches!(limit, VpsOption::Io(_)))
+            let is_of_container = matches!(limit, ServerOption::Processes(_) | ServerOption::Swap(_));
+            let is_kept = !(is_zfs && matches!(limit, ServerOption::Io(_)))
                 && (spec.engine == EngineKind::Lxc || !is_of_container);
             if is_kept && !is_looser(spec, limit) {
                 spec.set(limit.clone());
@@ -57,15 +57,15 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_limits_imposed(&mut self, imposed: &LimitsImposed) {
-        let LimitsImposed { partition, vps, limits, grace_seconds } = imposed;
+        let LimitsImposed { partition, server, limits, grace_seconds } = imposed;
         if let Some(of_deleted) = self.customer_limits.of_deleted.get_mut(partition) {
             for limit in limits {
-                if vps.is_none() || !of_deleted.admit(limit) {
+                if server.is_none() || !of_deleted.admit(limit) {
                     of_deleted.lift(limit);
                 }
             }
         }
-        let own = match vps {
+        let own = match server {
             Some(id) => {
                 let own = self.customer_limits.of_servers.entry(*id).or_default();
                 own.grace_seconds = grace_seconds.unwrap_or(own.grace_seconds);
@@ -77,8 +77,8 @@ impl Compute {
     }
 
     /// For a server whose limits have no author in the log, or that gets another owner.
-    pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: VpsId) {
-        if let Some(VpsSpec { options, grace_seconds, .. }) = self.servers.get(&id).map(|vps| &vps.profile) {
+    pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: ServerId) {
+        if let Some(ServerSpec { options, grace_seconds, .. }) = self.servers.get(&id).map(|server| &server.profile) {
             self.customer_limits
                 .of_servers
                 .insert(id, Imposed { limits: Limits::among(options), grace_seconds: *grace_seconds });
@@ -86,34 +86,34 @@ impl Compute {
     }
 
     /// Call it before the server is removed.
-    pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: VpsId) {
+    pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: ServerId) {
         let imposed = self.customer_limits.of_servers.remove(&id).filter(|own| own.limits != Limits::default());
-        if let Some((imposed, vps)) = imposed.zip(self.servers.get(&id)) {
-            let kept = self.customer_limits.of_deleted.entry(vps.profile.partition.clone()).or_default();
+        if let Some((imposed, server)) = imposed.zip(self.servers.get(&id)) {
+            let kept = self.customer_limits.of_deleted.entry(server.profile.partition.clone()).or_default();
             *kept = imposed.limits.and(Some(kept));
         }
     }
 }
 
 impl Rules<'_> {
-    pub(super) fn set_limits(&self, partition: String, limits: Vec<VpsOption>) -> Decided {
+    pub(super) fn set_limits(&self, partition: String, limits: Vec<ServerOption>) -> Decided {
         self.rights.require(Privilege::PartitionEdit)?;
         self.require_customer(&partition, Privilege::PartitionEdit)?;
         if !self.is_provider() || !limits.iter().all(Limits::covers) {
             return Err(Refused::Forbidden("only the provider sets the limits of a customer".to_owned()));
         }
         limits.iter().try_for_each(|limit| check_option(limit, EngineKind::Lxc))?;
-        let lowered = |vps: &Vps| {
-            let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
-            self.compute.tighten(&mut after, &vps.place, Limits::among(&limits).options());
-            (after != before).then(|| VpsChanged { vps: vps.id, after, before, is_live: false }.into())
+        let lowered = |server: &Server| {
+            let (before, mut after) = (server.profile.clone(), server.profile.clone());
+            self.compute.tighten(&mut after, &server.place, Limits::among(&limits).options());
+            (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into())
         };
-        let own = self.compute.servers().filter(|vps| vps.profile.partition == partition);
+        let own = self.compute.servers().filter(|server| server.profile.partition == partition);
         let changed: Vec<Event> = own.filter_map(lowered).collect();
         if MAX_LIMITED < changed.len() {
             return Err(Refused::Full("servers that get new limits at once", MAX_LIMITED));
         }
-        Ok([vec![LimitsImposed { partition, vps: None, limits, grace_seconds: None }.into()], changed]
+        Ok([vec![LimitsImposed { partition, server: None, limits, grace_seconds: None }.into()], changed]
             .concat())
     }
 
@@ -121,15 +121,15 @@ impl Rules<'_> {
     /// a customer's server.
     pub(in crate::decide::compute) fn limits_imposed_event(
         &self,
-        (vps, partition): (VpsId, &str),
-        options: &[VpsOption],
+        (server, partition): (ServerId, &str),
+        options: &[ServerOption],
         grace_seconds: Option<u32>,
     ) -> Option<Event> {
         let limits = Vec::from_iter(options.iter().filter(|option| Limits::covers(option)).cloned());
         let grace_seconds = grace_seconds.filter(|seconds| DEFAULT_GRACE < *seconds);
         let is_recorded = self.is_provider() && partition != SYSTEM;
         (is_recorded && (!limits.is_empty() || grace_seconds.is_some())).then(|| {
-            LimitsImposed { partition: partition.to_owned(), vps: Some(vps), limits, grace_seconds }.into()
+            LimitsImposed { partition: partition.to_owned(), server: Some(server), limits, grace_seconds }.into()
         })
     }
 
@@ -137,9 +137,9 @@ impl Rules<'_> {
     /// `original` is the server whose data it gets.
     pub(in crate::decide::compute) fn add_customers_limits(
         &self,
-        spec: &mut VpsSpec,
+        spec: &mut ServerSpec,
         place: &PoolRef,
-        original: Option<VpsId>,
+        original: Option<ServerId>,
     ) {
         let limits = if self.is_provider() {
             let mut of_partition =

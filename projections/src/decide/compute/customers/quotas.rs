@@ -4,9 +4,9 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    AccountEvent, Cpus, EngineKind, Event, Privilege, QuotasSet, Resource, VpsOption, VpsSpec,
+    AccountEvent, Cpus, EngineKind, Event, Privilege, QuotasSet, Resource, ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -42,12 +42,12 @@ pub fn amount_text(resource: Resource, amount: u64) -> String {
 }
 
 /// How much of a resource one server takes.
-pub(super) fn taken_by(spec: &VpsSpec, resource: Resource) -> u64 {
+pub(super) fn taken_by(spec: &ServerSpec, resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 1,
         Resource::Memory => spec.memory_bytes,
-        Resource::Cpus => VpsOption::cpus(&spec.options).unwrap_or(&NOMINAL_CPUS).0.into(),
-        Resource::Disk => VpsOption::disk_bytes(&spec.options).copied().unwrap_or(NOMINAL_DISK_BYTES),
+        Resource::Cpus => ServerOption::cpus(&spec.options).unwrap_or(&NOMINAL_CPUS).0.into(),
+        Resource::Disk => ServerOption::disk_bytes(&spec.options).copied().unwrap_or(NOMINAL_DISK_BYTES),
         Resource::Addresses => spec.addresses().count() as u64,
         Resource::Users | Resource::Roles => 0,
     }
@@ -85,16 +85,16 @@ impl Compute {
 
     /// What a partition's servers take, with their snapshots and the test boots that it has asked for.
     pub(super) fn used_by_servers(&self, partition: &str, resource: Resource) -> u64 {
-        let own = self.servers().filter(|vps| vps.profile.partition == partition);
+        let own = self.servers().filter(|server| server.profile.partition == partition);
         let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
         let checks =
             self.charged_restore_tests().filter(|(job, _)| is_taken_by_checks && job.is_of_partition(partition));
-        own.map(|vps| self.taken_by_server(vps.id, &vps.profile, resource))
+        own.map(|server| self.taken_by_server(server.id, &server.profile, resource))
             .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)
     }
 
-    fn taken_by_server(&self, id: VpsId, spec: &VpsSpec, resource: Resource) -> u64 {
+    fn taken_by_server(&self, id: ServerId, spec: &ServerSpec, resource: Resource) -> u64 {
         match resource == Resource::Disk {
             true => self.disk_of(id, spec).saturating_add(self.snapshot_bytes_of(id)),
             false => taken_by(spec, resource),
@@ -114,12 +114,12 @@ impl Compute {
 
     /// The limits that a server lacks, although the provider has set a quota for their resource. A
     /// machine needs none, since it has one processor and a disk of a fixed size.
-    fn missing_limits(&self, spec: &VpsSpec) -> Vec<VpsOption> {
+    fn missing_limits(&self, spec: &ServerSpec) -> Vec<ServerOption> {
         let limits = [
-            (Resource::Cpus, VpsOption::Cpus(NOMINAL_CPUS)),
-            (Resource::Disk, VpsOption::Disk(NOMINAL_DISK_BYTES)),
+            (Resource::Cpus, ServerOption::Cpus(NOMINAL_CPUS)),
+            (Resource::Disk, ServerOption::Disk(NOMINAL_DISK_BYTES)),
         ];
-        let is_missing = |(resource, limit): &(Resource, VpsOption)| {
+        let is_missing = |(resource, limit): &(Resource, ServerOption)| {
             spec.engine == EngineKind::Lxc
                 && self.own_quota(&spec.partition, *resource).is_some()
                 && spec.options.iter().all(|option| option.name() != limit.name())
@@ -128,7 +128,7 @@ impl Compute {
     }
 
     /// Gives a new server the limits with which its partition's quotas count it.
-    pub(in crate::decide::compute) fn add_limits_for_quotas(&self, spec: &mut VpsSpec) {
+    pub(in crate::decide::compute) fn add_limits_for_quotas(&self, spec: &mut ServerSpec) {
         self.missing_limits(spec).into_iter().for_each(|limit| spec.set(limit));
     }
 }
@@ -157,9 +157,9 @@ impl Rules<'_> {
     /// past one already can still shrink.
     pub(in crate::decide::compute) fn check_quotas(
         &self,
-        id: VpsId,
-        before: Option<&VpsSpec>,
-        after: &VpsSpec,
+        id: ServerId,
+        before: Option<&ServerSpec>,
+        after: &ServerSpec,
     ) -> Result<(), Refused> {
         let was_missing = before.map(|before| self.compute.missing_limits(before)).unwrap_or_default();
         if let Some(limit) = self.compute.missing_limits(after).iter().find(|new| !was_missing.contains(new))

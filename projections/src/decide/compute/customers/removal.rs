@@ -4,7 +4,7 @@ use log_format::event::{
     AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, PartitionKept,
     PartitionPurged, PartitionRemoved, PartitionSuspended, PartitionUndeleted, RecoveryPoint, Privilege, Profile,
     PurgeCause, Role, RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved,
-    VpsNetwork,
+    ServerNetwork,
 };
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
@@ -48,9 +48,9 @@ pub(in crate::decide) fn keep_partition(
 impl<'a> Rules<'a> {
     fn require_all_of_a_customer(&self) -> Result<(), Refused> {
         use Privilege::{
-            PartitionEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, VpsEdit,
+            PartitionEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, ServerEdit,
         };
-        let needed = [PartitionEdit, VpsEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
+        let needed = [PartitionEdit, ServerEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
         needed.into_iter().try_for_each(|privilege| self.rights.require(privilege))
     }
 
@@ -80,10 +80,10 @@ impl<'a> Rules<'a> {
                 return jobs.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
             }
             if !servers.is_empty() {
-                return servers.iter().find_map(|vps| self.delete(vps.id, is_purged).ok());
+                return servers.iter().find_map(|server| self.delete(server.id, is_purged).ok());
             }
             let mut kept =
-                self.compute.kept_servers().filter(|kept| kept.vps.profile.partition == *partition);
+                self.compute.kept_servers().filter(|kept| kept.server.profile.partition == *partition);
             if let Some(kept) = kept.next().filter(|_| is_purged) {
                 return self.purge(kept, PurgeCause::Asked).ok();
             }
@@ -168,7 +168,7 @@ impl<'a> Rules<'a> {
                 Some(vec![purged(customer, PurgeCause::Expired)])
             }
             CustomerStage::Purging => {
-                let gone = customer.owned.iter().filter(|id| self.compute.vps(**id).is_none());
+                let gone = customer.owned.iter().filter(|id| self.compute.server(**id).is_none());
                 self.remove_copies(gone.flat_map(|id| self.compute.points_of(*id)))
             }
             CustomerStage::Removing | CustomerStage::Removed => None,
@@ -186,7 +186,7 @@ impl<'a> Rules<'a> {
             let fenced = fence.map(|fence| NetworkFenceSet { name: network.name.clone(), fence }.into());
             let name = network.name.clone();
             let opened = (!reaches.is_empty()).then(|| NetworkReachSet { name, reaches }.into());
-            let network = VpsNetwork { partition: partition.clone(), ..network };
+            let network = ServerNetwork { partition: partition.clone(), ..network };
             let mut events = self.define_network(network, services, policy, routing).ok()?;
             events.extend(fenced);
             events.extend(opened);

@@ -1,6 +1,6 @@
 //! A customer's share of the cluster's tasks, and what those take that make no server.
 
-use log_format::event::{Event, JobCharged, JobKind, RecoveryPoint, PoolRef, Resource, Subject, VpsSpec};
+use log_format::event::{Event, JobCharged, JobKind, RecoveryPoint, PoolRef, Resource, Subject, ServerSpec};
 
 use super::quotas::taken_by;
 use crate::decide::Refused;
@@ -25,7 +25,7 @@ impl Job {
 
 impl Compute {
     /// The open test boots that customers have asked for, each with the settings of its copy.
-    pub(super) fn charged_restore_tests(&self) -> impl Iterator<Item = (&Job, &VpsSpec)> {
+    pub(super) fn charged_restore_tests(&self) -> impl Iterator<Item = (&Job, &ServerSpec)> {
         self.open_jobs()
             .filter(|job| job.is_charged)
             .filter_map(|job| Some((job, &self.point_booted_by(job)?.profile)))
@@ -75,7 +75,7 @@ impl Rules<'_> {
         let is_own =
             |job: &&Job| matches!(job.work, JobKind::RestoreTest { .. }) && job.is_of_partition(&partition);
         let own = Vec::from_iter(self.compute.open_jobs().filter(is_own));
-        if MAX_CHECKS <= own.len() || own.iter().any(|job| job.vps() == Some(point.vps)) {
+        if MAX_CHECKS <= own.len() || own.iter().any(|job| job.server() == Some(point.server)) {
             let detail = format!(
                 "a server has one restore test at a time, and a customer {MAX_CHECKS}; test {name} when \
                  `palisade tasks` shows that they have ended"

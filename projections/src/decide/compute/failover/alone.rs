@@ -2,9 +2,9 @@
 
 use log_format::event::{
     ComputeEvent, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
-    VpsMoved, VpsRanAlone, VpsSpec,
+    ServerMoved, ServerRanAlone, ServerSpec,
 };
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::leftovers::leftover_in;
@@ -15,9 +15,9 @@ use crate::decide::compute::state::job::Job;
 impl Rules<'_> {
     /// It counts as a forced takeover from `holder`, whose data is left behind. If the server has
     /// got another host meanwhile, the data of the lone host is left behind instead.
-    pub(super) fn record_run_alone(&self, id: VpsId, pool: String, holder: HostId) -> Option<Vec<Event>> {
+    pub(super) fn record_run_alone(&self, id: ServerId, pool: String, holder: HostId) -> Option<Vec<Event>> {
         let (host, compute) = (self.command.origin.host, self.compute);
-        let vps = compute.vps(id).filter(|_| !compute.knows_volume_at(id, host))?;
+        let server = compute.server(id).filter(|_| !compute.knows_volume_at(id, host))?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let gives_way = |job: &Job| {
             matches!(
@@ -29,10 +29,10 @@ impl Rules<'_> {
                     | JobKind::Stop { .. }
             ) || (job.changes_host() && !job.has_switched() && !job.may_have_arrived())
         };
-        let mut events = self.end_jobs_or_refuse(vps, gives_way).ok()?;
+        let mut events = self.end_jobs_or_refuse(server, gives_way).ok()?;
         // A takeover that was to come here has made no volume, and its leftover would wipe this one.
         let is_wipe = |own: &Leftover| {
-            (own.vps, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Volume(_))
+            (own.server, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Volume(_))
         };
         for event in &mut events {
             if let Event::Compute(event) = event
@@ -43,30 +43,30 @@ impl Rules<'_> {
         }
         let wipes = compute.leftovers().filter(|(own, _)| is_wipe(own));
         events.extend(wipes.map(|(own, _)| LeftoverRemoved { leftover: own.clone() }.into()));
-        let ended = compute.open_jobs().filter(|job| job.vps() == Some(id)).map(|job| job.epoch.next());
-        let epoch = ended.fold(vps.epoch, Ord::max).next();
-        events.push(VpsRanAlone { subject: vps.subject(), host, epoch: epoch.next() }.into());
-        let wins = vps.place.host == holder && !compute.is_shared(&vps.place);
+        let ended = compute.open_jobs().filter(|job| job.server() == Some(id)).map(|job| job.epoch.next());
+        let epoch = ended.fold(server.epoch, Ord::max).next();
+        events.push(ServerRanAlone { subject: server.subject(), host, epoch: epoch.next() }.into());
+        let wins = server.place.host == holder && !compute.is_shared(&server.place);
         events.extend(
-            wins.then(|| VpsMoved { subject: vps.subject(), to: here.clone(), mac_held_by: None }.into()),
+            wins.then(|| ServerMoved { subject: server.subject(), to: here.clone(), mac_held_by: None }.into()),
         );
         let left = LeftoverKind::Diverged(epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")));
         events.extend(
-            self.mark_for_removal(None, vec![leftover_in(if wins { &vps.place } else { &here }, id, left)]),
+            self.mark_for_removal(None, vec![leftover_in(if wins { &server.place } else { &here }, id, left)]),
         );
         Some(events)
     }
 
     /// The server was deleted meanwhile, or before. What it has written here is left behind, with
     /// the host's own account of its settings if the log has none.
-    pub(super) fn record_run_of_deleted(&self, id: VpsId, pool: String, reported: VpsSpec) -> Option<Vec<Event>> {
+    pub(super) fn record_run_of_deleted(&self, id: ServerId, pool: String, reported: ServerSpec) -> Option<Vec<Event>> {
         let (host, compute) = (self.command.origin.host, self.compute);
-        (compute.vps(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
+        (compute.server(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let mut events = Vec::new();
         if compute.granted_to(id).is_none() {
             events.push(
-                ServerRemembered { vps: id, profile: self.checked_foreign_spec(&reported, SYSTEM).ok()? }.into(),
+                ServerRemembered { server: id, profile: self.checked_foreign_spec(&reported, SYSTEM).ok()? }.into(),
             );
         }
         let point = RecoveryPointId::new(self.unique_bytes(b"left behind"));
@@ -77,11 +77,11 @@ impl Rules<'_> {
 
 impl Compute {
     /// Whether the log has a volume of a server on a host: as the server's own, or as one to keep.
-    pub fn knows_volume_at(&self, id: VpsId, host: HostId) -> bool {
+    pub fn knows_volume_at(&self, id: ServerId, host: HostId) -> bool {
         let is_kept = |own: &Leftover| {
-            (own.vps, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Diverged(..))
+            (own.server, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Diverged(..))
         };
-        self.vps(id).is_some_and(|vps| vps.place.host == host)
+        self.server(id).is_some_and(|server| server.place.host == host)
             || self.leftovers().any(|(own, _)| is_kept(own))
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, RecoveryPoint, Schedule,
-    SnapshotPurpose, Step, VpsSpec,
+    SnapshotPurpose, Step, ServerSpec,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use super::faults::OutageReason;
@@ -17,7 +17,7 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::shared::Recovery;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::compute::values::check_range;
 
 /// The most failovers of one server within an hour, unless a person has moved it in between. A
@@ -96,10 +96,10 @@ pub(super) struct Failure<'a> {
     /// The memory that the servers of each other host have.
     pub(super) booked: &'a dyn Fn(HostId) -> u64,
     /// The servers that name others to stay apart from or together with, once they were needed.
-    pub(super) naming: &'a OnceCell<Vec<VpsId>>,
+    pub(super) naming: &'a OnceCell<Vec<ServerId>>,
 }
 
-impl Vps {
+impl Server {
     fn has_failed_over_to(&self, host: HostId, since: Timestamp) -> bool {
         self.failovers.iter().any(|(at, tried)| *tried == host && since <= *at)
     }
@@ -119,24 +119,24 @@ impl Compute {
     /// a takeover is at work, or no other host reaches its network either.
     pub fn failover_of<'a>(
         &'a self,
-        vps: &'a Vps,
+        server: &'a Server,
         now: Timestamp,
     ) -> Option<Result<Recovery<'a>, FailoverHold>> {
-        let (outage, since) = self.outage_of(vps).filter(|_| vps.is_on)?;
-        if outage == OutageReason::Uplink && !self.has_uplink_anywhere(&vps.profile.nics) {
+        let (outage, since) = self.outage_of(server).filter(|_| server.is_on)?;
+        if outage == OutageReason::Uplink && !self.has_uplink_anywhere(&server.profile.nics) {
             return None;
         }
 
         let is_busy = |job: &Job| {
-            job.vps() == Some(vps.id)
+            job.server() == Some(server.id)
                 && (job.creates_server()
                     || (outage == OutageReason::Uplink && job.changes_host())
                     || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
         };
-        let (heard, booked) = (self.silent.get(&vps.place.host).copied(), |host| self.booked_memory(host));
+        let (heard, booked) = (self.silent.get(&server.place.host).copied(), |host| self.booked_memory(host));
         (!self.open_jobs().any(is_busy)).then(|| {
             self.failover_after(
-                vps,
+                server,
                 Failure { outage, since, heard, booked: &booked, naming: &OnceCell::new() },
                 now,
             )
@@ -145,7 +145,7 @@ impl Compute {
 
     /// Whether a takeover gives way to its source: it is a failover, and the source's pool works.
     pub fn gives_way(&self, job: &Job) -> bool {
-        let outage = job.vps().and_then(|id| self.outage_of(self.vps(id)?));
+        let outage = job.server().and_then(|id| self.outage_of(self.server(id)?));
         job.is_failover() && !matches!(outage, Some((OutageReason::Pool, _)))
     }
 
@@ -156,53 +156,53 @@ impl Compute {
         if log_format::planted::is_on("returning_source_loses") {
             return false;
         }
-        let is_down = |vps: &Vps| matches!(self.outage_of(vps), Some((OutageReason::Host, _)));
+        let is_down = |server: &Server| matches!(self.outage_of(server), Some((OutageReason::Host, _)));
         self.gives_way(job)
             && matches!(job.step(), Some(Step::CheckTarget | Step::Stop | Step::MakeVolume))
-            && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !is_down(vps))
+            && job.server().and_then(|id| self.server(id)).is_some_and(|server| !is_down(server))
     }
 
     /// Whether a move for a lost uplink has lost its cause, and has not stopped its server yet.
     pub(in crate::decide::compute) fn is_uplink_back(&self, job: &Job) -> bool {
-        let is_needless = |vps: &Vps| {
-            vps.failovers.iter().any(|(at, _)| *at == job.started_at)
-                && self.lost_uplink(job.at.host, &vps.profile.nics).is_none()
+        let is_needless = |server: &Server| {
+            server.failovers.iter().any(|(at, _)| *at == job.started_at)
+                && self.lost_uplink(job.at.host, &server.profile.nics).is_none()
         };
         matches!(job.work, JobKind::Move { .. })
             && job.is_before_interruption()
-            && job.vps().and_then(|id| self.vps(id)).is_some_and(is_needless)
+            && job.server().and_then(|id| self.server(id)).is_some_and(is_needless)
     }
 
     /// What a failure means for a server; `None`: its failover is not automatic.
     pub(super) fn failover_after<'a>(
         &'a self,
-        vps: &'a Vps,
+        server: &'a Server,
         failure: Failure<'_>,
         now: Timestamp,
     ) -> Option<Result<Recovery<'a>, FailoverHold>> {
-        if self.is_shared(&vps.place) {
+        if self.is_shared(&server.place) {
             let choose = || {
-                self.reason_to_hold(vps, failure, now).map_or_else(|| self.sharing_host(vps, failure), Err)
+                self.reason_to_hold(server, failure, now).map_or_else(|| self.sharing_host(server, failure), Err)
             };
-            return (vps.shared_failover() == FailoverMode::Automatic).then(choose);
+            return (server.shared_failover() == FailoverMode::Automatic).then(choose);
         }
-        let is_automatic = |plan: &ScheduleState| plan.failover_of(vps) == FailoverMode::Automatic;
-        let points = self.replicas(vps).filter_map(|point| {
+        let is_automatic = |plan: &ScheduleState| plan.failover_of(server) == FailoverMode::Automatic;
+        let points = self.replicas(server).filter_map(|point| {
             let SnapshotPurpose::Replica(job) = &point.purpose else { return None };
             let plan = self.plan(job).filter(|plan| is_automatic(plan))?;
-            Some((point, plan.max_age(plan.cycle_of(vps))))
+            Some((point, plan.max_age(plan.cycle_of(server))))
         });
         let points = Vec::from_iter(points);
-        let would_copy = |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, vps);
+        let would_copy = |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, server);
         let is_chosen =
-            !points.is_empty() || self.plans_of(vps).any(|plan| is_automatic(plan) && would_copy(plan));
-        is_chosen.then(|| match (self.reason_to_hold(vps, failure, now), failure.outage) {
+            !points.is_empty() || self.plans_of(server).any(|plan| is_automatic(plan) && would_copy(plan));
+        is_chosen.then(|| match (self.reason_to_hold(server, failure, now), failure.outage) {
             (Some(hold), _) => Err(hold),
             (None, OutageReason::Uplink) => {
-                self.point_at_host_for_move(vps, points, failure.since).map(Recovery::from)
+                self.point_at_host_for_move(server, points, failure.since).map(Recovery::from)
             }
             (None, OutageReason::Host | OutageReason::Pool) => {
-                self.failover_point(vps, points, failure).map(Recovery::from)
+                self.failover_point(server, points, failure).map(Recovery::from)
             }
         })
     }
@@ -217,14 +217,14 @@ impl Compute {
         (SHORTEST_START < first_start.since(*heard)).then(|| first_start.after(COLD_START_WAIT))
     }
 
-    fn reason_to_hold(&self, vps: &Vps, failure: Failure<'_>, now: Timestamp) -> Option<FailoverHold> {
-        let recent = vps.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
+    fn reason_to_hold(&self, server: &Server, failure: Failure<'_>, now: Timestamp) -> Option<FailoverHold> {
+        let recent = server.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
         #[cfg(bug = "failover_in_a_circle")]
         let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
         // In the other outages its host stops the server itself.
-        if failure.outage == OutageReason::Host && !self.has_lease(vps) {
-            Some(if self.is_tied_to_host(vps) { FailoverHold::AddressStays } else { FailoverHold::NoLease })
-        } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(vps.place.host, heard)) {
+        if failure.outage == OutageReason::Host && !self.has_lease(server) {
+            Some(if self.is_tied_to_host(server) { FailoverHold::AddressStays } else { FailoverHold::NoLease })
+        } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(server.place.host, heard)) {
             Some(FailoverHold::ManyHosts)
         } else {
             (MAX_FAILOVERS_AN_HOUR <= recent).then_some(FailoverHold::Repeated)
@@ -247,15 +247,15 @@ impl Compute {
     /// failover has just failed comes last, and then one that is being emptied.
     fn failover_point<'a>(
         &self,
-        vps: &Vps,
+        server: &Server,
         mut points: Vec<(&'a RecoveryPoint, Duration)>,
         Failure { since, booked, .. }: Failure<'_>,
     ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
-            self.could_take_over(vps, (*point).into()) && self.could_ask(vps, point.place.host)
+            self.could_take_over(server, (*point).into()) && self.could_ask(server, point.place.host)
         });
         points.last().ok_or(FailoverHold::NoTarget)?;
-        points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
+        points.retain(|(point, _)| !self.would_be_cut_off(server, point.place.host));
         points.last().ok_or(FailoverHold::AddressStays)?;
         let is_outdated = |point| self.is_outdated(point);
         #[cfg(bug = "failover_undoes_rollback")]
@@ -264,24 +264,24 @@ impl Compute {
         points.retain(|(point, _)| !is_outdated(point));
         let (newest, limit) = *points.last().ok_or(FailoverHold::Outdated)?;
         // The server may have written until its host fell silent, or until its long lease ended.
-        let leases = self.leases_of(vps.place.host);
+        let leases = self.leases_of(server.place.host);
         let end = match leases.long_lease() {
-            _ if self.is_armed(vps.id) => since,
+            _ if self.is_armed(server.id) => since,
             Duration::ZERO => since,
             long => leases.since.after(long),
         };
         // Its gateway may have kept it on the network for days after that.
-        let end = end.max(self.unanswered_since(vps.id).unwrap_or(end));
+        let end = end.max(self.unanswered_since(server.id).unwrap_or(end));
         #[cfg(bug = "failover_from_old_point")]
         let end = if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { end };
         points.retain(|(point, limit)| end.since(point.taken_at) <= *limit);
         if points.is_empty() {
             return Err(FailoverHold::TooOld { age: end.since(newest.taken_at), limit });
         }
-        let has_failed = |host| vps.has_failed_over_to(host, since);
+        let has_failed = |host| server.has_failed_over_to(host, since);
         let with_room = points.into_iter().rev().map(|(point, _)| point);
         with_room
-            .filter(|point| self.has_room_beside(&point.place, &vps.profile, booked(point.place.host)))
+            .filter(|point| self.has_room_beside(&point.place, &server.profile, booked(point.place.host)))
             .min_by_key(|point| (has_failed(point.place.host), self.is_draining(point.place.host)))
             .ok_or(FailoverHold::NoRoom)
     }
@@ -289,97 +289,97 @@ impl Compute {
     /// A server whose host and pool work is moved, so the age of its recovery points does not matter.
     fn point_at_host_for_move<'a>(
         &self,
-        vps: &Vps,
+        server: &Server,
         mut points: Vec<(&'a RecoveryPoint, Duration)>,
         since: Timestamp,
     ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
-            self.could_take_over(vps, (*point).into()) && !self.is_draining(point.place.host)
+            self.could_take_over(server, (*point).into()) && !self.is_draining(point.place.host)
         });
         points.last().ok_or(FailoverHold::NoTarget)?;
-        points.retain(|(point, _)| !self.would_be_cut_off(vps, point.place.host));
+        points.retain(|(point, _)| !self.would_be_cut_off(server, point.place.host));
         points.last().ok_or(FailoverHold::AddressStays)?;
         let with_room = points.into_iter().rev().map(|(point, _)| point);
         with_room
-            .filter(|point| self.has_room(&point.place, &vps.profile))
-            .min_by_key(|point| vps.has_failed_over_to(point.place.host, since))
+            .filter(|point| self.has_room(&point.place, &server.profile))
+            .min_by_key(|point| server.has_failed_over_to(point.place.host, since))
             .ok_or(FailoverHold::NoRoom)
     }
 
     /// Chooses among the hosts of a server's shared pool: one that its settings ask for, and then the
     /// one whose servers have the least memory.
-    fn sharing_host<'a>(&'a self, vps: &'a Vps, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
+    fn sharing_host<'a>(&'a self, server_record: &'a Server, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
         let Failure { outage, since, booked, .. } = failure;
-        let mut all = Vec::from_iter(self.sharing_hosts(vps).filter(|own| self.could_take_over(vps, *own)));
+        let mut all = Vec::from_iter(self.sharing_hosts(server_record).filter(|own| self.could_take_over(server_record, *own)));
         all.retain(|own| outage != OutageReason::Uplink || !self.is_draining(own.host));
-        all.retain(|own| self.could_ask(vps, own.host));
+        all.retain(|own| self.could_ask(server_record, own.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
-        all.retain(|own| !self.would_be_cut_off(vps, own.host));
+        all.retain(|own| !self.would_be_cut_off(server_record, own.host));
         all.last().ok_or(FailoverHold::AddressStays)?;
-        all.retain(|own| self.has_room_beside(&own.place(), &vps.profile, booked(own.host)));
-        let host_of = |other: &Vps| {
+        all.retain(|own| self.has_room_beside(&own.place(), &server_record.profile, booked(own.host)));
+        let host_of = |other: &Server| {
             self.takeover_of(other).and_then(|job| job.work.target()).unwrap_or(&other.place).host
         };
         let naming = failure.naming.get_or_init(|| {
             let names_others =
-                |own: &&Vps| !(own.profile.apart_from().is_empty() && own.profile.together_with().is_empty());
+                |own: &&Server| !(own.profile.apart_from().is_empty() && own.profile.together_with().is_empty());
             self.servers().filter(names_others).map(|own| own.id).collect()
         });
-        let hosts = |named: fn(&VpsSpec) -> &[VpsId]| {
-            let server = |id: &VpsId| self.vps(*id);
+        let hosts = |named: fn(&ServerSpec) -> &[ServerId]| {
+            let server = |id: &ServerId| self.server(*id);
             let others =
-                naming.iter().filter_map(server).filter(|other| named(&other.profile).contains(&vps.id));
-            Vec::from_iter(named(&vps.profile).iter().filter_map(server).chain(others).map(host_of))
+                naming.iter().filter_map(server).filter(|other| named(&other.profile).contains(&server_record.id));
+            Vec::from_iter(named(&server_record.profile).iter().filter_map(server).chain(others).map(host_of))
         };
-        let (apart, together) = (hosts(VpsSpec::apart_from), hosts(VpsSpec::together_with));
+        let (apart, together) = (hosts(ServerSpec::apart_from), hosts(ServerSpec::together_with));
         let rank = |&Recovery { host, .. }: &Recovery<'_>| {
             let misfit = (self.is_draining(host), apart.contains(&host), !together.contains(&host));
-            (vps.has_failed_over_to(host, since), misfit, booked(host))
+            (server_record.has_failed_over_to(host, since), misfit, booked(host))
         };
         all.into_iter().min_by_key(rank).ok_or(FailoverHold::NoRoom)
     }
 
-    pub(super) fn could_take_over(&self, vps: &Vps, at: Recovery<'_>) -> bool {
-        self.usable_pool(at.host, Requirements { pool: Some(at.pool), ..Requirements::of(&vps.profile) }).is_some()
-            && !self.misses_claims_of(vps, at.host)
+    pub(super) fn could_take_over(&self, server: &Server, at: Recovery<'_>) -> bool {
+        self.usable_pool(at.host, Requirements { pool: Some(at.pool), ..Requirements::of(&server.profile) }).is_some()
+            && !self.misses_claims_of(server, at.host)
     }
 
     /// The place with the newest data at which a person could take a server over now. An outdated
     /// recovery point comes last, and then a host without room.
-    pub fn best_recovery<'a>(&'a self, vps: &'a Vps) -> Option<Recovery<'a>> {
-        let usable = self.recoveries(vps).filter(|own| self.could_take_over(vps, *own));
+    pub fn best_recovery<'a>(&'a self, server: &'a Server) -> Option<Recovery<'a>> {
+        let usable = self.recoveries(server).filter(|own| self.could_take_over(server, *own));
         usable.min_by_key(|own| {
-            (own.point.map(|point| self.is_outdated(point)), !self.has_room(&own.place(), &vps.profile))
+            (own.point.map(|point| self.is_outdated(point)), !self.has_room(&own.place(), &server.profile))
         })
     }
 
     /// The servers of a host in the order of a failover: the highest priority first.
-    pub fn servers_by_priority(&self, host: HostId) -> Vec<&Vps> {
+    pub fn servers_by_priority(&self, host: HostId) -> Vec<&Server> {
         let mut own = Vec::from_iter(self.servers_at(host));
-        own.sort_by_key(|vps| (Reverse(vps.profile.priority()), &vps.profile.name));
+        own.sort_by_key(|server| (Reverse(server.profile.priority()), &server.profile.name));
         #[cfg(bug = "priority_ignored")]
         if log_format::planted::is_on("priority_ignored") {
-            own.sort_by_key(|vps| vps.id);
+            own.sort_by_key(|server| server.id);
         }
         own
     }
 
     /// Whether the cluster has started this task since a server's host does not serve it.
     pub fn is_failover(&self, job: &Job) -> bool {
-        let has_no_uplink = |vps: &Vps| self.lost_uplink(job.at.host, &vps.profile.nics).is_some();
+        let has_no_uplink = |server: &Server| self.lost_uplink(job.at.host, &server.profile.nics).is_some();
         let is_own_move = job.by == Actor::System && matches!(job.work, JobKind::Move { .. });
-        job.is_failover() || (is_own_move && job.vps().and_then(|id| self.vps(id)).is_some_and(has_no_uplink))
+        job.is_failover() || (is_own_move && job.server().and_then(|id| self.server(id)).is_some_and(has_no_uplink))
     }
 
     pub(in crate::decide::compute) fn count_failover(&mut self, job: &Job) {
         let target = job.work.target().filter(|_| job.changes_host());
         let is_failover = self.is_failover(job);
-        let Some((to, vps)) = target.zip(job.vps().and_then(|id| self.servers.get_mut(&id))) else { return };
+        let Some((to, server)) = target.zip(job.server().and_then(|id| self.servers.get_mut(&id))) else { return };
         if is_failover {
-            vps.failovers.push((job.started_at, to.host));
-            vps.failovers.drain(..vps.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
+            server.failovers.push((job.started_at, to.host));
+            server.failovers.drain(..server.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
         } else {
-            vps.failovers.clear();
+            server.failovers.clear();
         }
     }
 }
@@ -402,11 +402,11 @@ impl Rules<'_> {
         Ok(Vec::from_iter((policy != before).then(|| set.into())))
     }
 
-    pub(in crate::decide::compute) fn fail_over(&self, id: VpsId) -> Option<Vec<Event>> {
-        let vps = self.compute.vps(id)?;
-        let Recovery { host, point, .. } = self.compute.failover_of(vps, self.now.log)?.ok()?;
-        if matches!(self.compute.outage_of(vps), Some((OutageReason::Uplink, _))) {
-            return self.move_vps(id, Some(host)).ok();
+    pub(in crate::decide::compute) fn fail_over(&self, id: ServerId) -> Option<Vec<Event>> {
+        let server = self.compute.server(id)?;
+        let Recovery { host, point, .. } = self.compute.failover_of(server, self.now.log)?.ok()?;
+        if matches!(self.compute.outage_of(server), Some((OutageReason::Uplink, _))) {
+            return self.move_server(id, Some(host)).ok();
         }
         self.take_over(id, (host, point.map(|point| point.id)), false, FAILOVER_REASON.to_owned()).ok()
     }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use log_format::event::{DrainSet, Event, JobDeadlineSet, JobKind, JobOutcome, Privilege, Step};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
@@ -15,7 +15,7 @@ use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::failover::Drain;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::compute::values::check_range;
 
 /// The most moves of one drain that copy their data at once. Moves that wait for a moment without a
@@ -55,13 +55,13 @@ impl Compute {
     }
 
     /// The servers that a host's drain or their return concerns, the highest priority first.
-    pub fn drain_progress(&self, host: HostId) -> Vec<(&Vps, DrainState<'_>)> {
+    pub fn drain_progress(&self, host: HostId) -> Vec<(&Server, DrainState<'_>)> {
         let Some(drain) = self.drain_of(host) else { return Vec::new() };
-        let state = |vps: &Vps| {
-            let attempt = drain.attempts.get(&vps.id).map(|id| self.job(*id));
-            let is_done = (vps.place.host == host) != drain.is_draining;
-            let has_left = drain.moved.contains_key(&vps.id);
-            let is_leaving = self.is_leaving_after_drain(host, vps.id);
+        let state = |server: &Server| {
+            let attempt = drain.attempts.get(&server.id).map(|id| self.job(*id));
+            let is_done = (server.place.host == host) != drain.is_draining;
+            let has_left = drain.moved.contains_key(&server.id);
+            let is_leaving = self.is_leaving_after_drain(host, server.id);
             let is_concerned = has_left
                 || is_leaving
                 || if drain.is_draining { !is_done } else { is_done && attempt.is_some() };
@@ -70,39 +70,39 @@ impl Compute {
                 _ if is_leaving => DrainState::Queued,
                 _ if is_done => DrainState::Done,
                 Some(job) => DrainState::Failed(job),
-                None if self.drain_target(host, vps, &Loads::default()).is_some() => DrainState::Queued,
+                None if self.drain_target(host, server, &Loads::default()).is_some() => DrainState::Queued,
                 None => DrainState::NoRoom,
             })
         };
-        let mut all = Vec::from_iter(self.servers().filter_map(|vps| Some((vps, state(vps)?))));
-        all.sort_by_key(|(vps, _)| (Reverse(vps.profile.priority()), &vps.profile.name));
+        let mut all = Vec::from_iter(self.servers().filter_map(|server| Some((server, state(server)?))));
+        all.sort_by_key(|(server, _)| (Reverse(server.profile.priority()), &server.profile.name));
         all
     }
 
     /// Whether a move off a host was too far on to be cancelled when that host's drain ended.
-    fn is_leaving_after_drain(&self, host: HostId, id: VpsId) -> bool {
+    fn is_leaving_after_drain(&self, host: HostId, id: ServerId) -> bool {
         let Some(drain) = self.drain_of(host).filter(|drain| !drain.is_draining) else { return false };
         self.open_jobs().any(|job| {
-            job.vps() == Some(id) && is_move_of_drain(job, host, true) && job.started_at < drain.since
+            job.server() == Some(id) && is_move_of_drain(job, host, true) && job.started_at < drain.since
         })
     }
 
     /// The host to which a drain moves a server: one that its settings ask for, one that has its
     /// recovery points, or else the one with the most free memory. After the drain it is the
     /// drained host.
-    fn drain_target(&self, drained: HostId, vps: &Vps, loads: &Loads) -> Option<HostId> {
-        let needs = self.in_like_pool(vps, Requirements::with_capacity(&vps.profile));
-        let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
-        let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
-        let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
+    fn drain_target(&self, drained: HostId, server: &Server, loads: &Loads) -> Option<HostId> {
+        let needs = self.in_like_pool(server, Requirements::with_capacity(&server.profile));
+        let is_wanted = |host: &HostId| (*host == drained) == (server.place.host != drained);
+        let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
+        let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(server.place.host));
         hosts.filter(|host| self.usable_pool(*host, needs).is_some()).min_by_key(|host| {
-            (loads.affinity_violations(vps.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
+            (loads.affinity_violations(server.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
         })
     }
 
     /// The host to which a drain of its own would move a server.
-    pub(in crate::decide::compute) fn best_other_host(&self, vps: &Vps) -> Option<HostId> {
-        self.drain_target(vps.place.host, vps, &Loads::of(self))
+    pub(in crate::decide::compute) fn best_other_host(&self, server: &Server) -> Option<HostId> {
+        self.drain_target(server.place.host, server, &Loads::of(self))
     }
 
     /// Whether a drain has a server whose move could begin.
@@ -116,24 +116,24 @@ impl Compute {
         let moved = self.drains.remove(&set.host).map(|drain| drain.moved).unwrap_or_default();
         let deadline = at.after(Duration::from_secs(set.deadline_seconds.into()));
         let is_own = |job: &&Job| is_move_of_drain(job, set.host, set.is_draining);
-        let attempts = self.open_jobs().filter(is_own).filter_map(|job| Some((job.vps()?, job.id))).collect();
+        let attempts = self.open_jobs().filter(is_own).filter_map(|job| Some((job.server()?, job.id))).collect();
         self.drains
             .insert(set.host, Drain { is_draining: set.is_draining, since: at, deadline, moved, attempts });
     }
 
     pub(in crate::decide::compute) fn note_attempt_in_drains(&mut self, job: &Job) {
         for (host, drain) in &mut self.drains {
-            let is_concerned = |id: &VpsId| drain.is_draining || drain.moved.contains_key(id);
-            let vps =
-                job.vps().filter(|id| is_concerned(id) && is_move_of_drain(job, *host, drain.is_draining));
-            drain.attempts.extend(vps.map(|id| (id, job.id)));
+            let is_concerned = |id: &ServerId| drain.is_draining || drain.moved.contains_key(id);
+            let server =
+                job.server().filter(|id| is_concerned(id) && is_move_of_drain(job, *host, drain.is_draining));
+            drain.attempts.extend(server.map(|id| (id, job.id)));
         }
     }
 
     /// Call it before the server gets its new host. One that moves on from where a drain has put it
     /// is not brought back, unless that host is drained in turn.
-    pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: VpsId, to: HostId) {
-        let Some(from) = self.vps(id).map(|vps| vps.place.host).filter(|from| *from != to) else { return };
+    pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: ServerId, to: HostId) {
+        let Some(from) = self.server(id).map(|server| server.place.host).filter(|from| *from != to) else { return };
         let is_driven_on = self.is_draining(from);
         let is_driven_off = is_driven_on || self.is_leaving_after_drain(from, id);
         for (host, drain) in &mut self.drains {
@@ -166,7 +166,7 @@ impl Rules<'_> {
     }
 
     fn check_drain(&self, host: HostId, deadline_seconds: u32) -> Result<(), Refused> {
-        self.rights.require(Privilege::VpsTakeover)?;
+        self.rights.require(Privilege::ServerTakeover)?;
         allow(
             self.rights.reaches_all(),
             "a drain moves servers of all customers; ask an administrator of all",
@@ -205,9 +205,9 @@ impl Rules<'_> {
             let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);
             let seconds =
                 u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
-            queued.find_map(|(vps, _)| {
-                let to = self.compute.drain_target(*host, vps, &Loads::of(self.compute))?;
-                self.move_sparing_calls(vps, to, seconds).ok()
+            queued.find_map(|(server, _)| {
+                let to = self.compute.drain_target(*host, server, &Loads::of(self.compute))?;
+                self.move_sparing_calls(server, to, seconds).ok()
             })
         })
     }

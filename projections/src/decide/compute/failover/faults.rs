@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, FaultObserved, HostFault, Nic, PoolRef, VpsNetwork};
+use log_format::event::{Event, FaultObserved, HostFault, Nic, PoolRef, ServerNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// How much later than another one a host may report a fault that they share.
 const REPORTS_APART: Duration = Duration::from_secs(20);
@@ -95,7 +95,7 @@ impl Compute {
     }
 
     /// What a host lacks that cannot route a network. The text follows the host's name.
-    pub fn why_cannot_route(&self, network: &VpsNetwork) -> String {
+    pub fn why_cannot_route(&self, network: &ServerNetwork) -> String {
         match self.routing_of(network).on_move {
             Some(hook) => format!(
                 "lacks the hook {hook} of the network {}; as root, install it in /var/lib/palisade-engines/hooks there",
@@ -119,10 +119,10 @@ impl Compute {
 
     /// The gravest reason for which a server cannot serve on its host, and since when. A trouble of
     /// Ceph is none, since it would follow the server.
-    pub fn outage_of(&self, vps: &Vps) -> Option<(OutageReason, Timestamp)> {
-        let host = vps.place.host;
+    pub fn outage_of(&self, server: &Server) -> Option<(OutageReason, Timestamp)> {
+        let host = server.place.host;
         // A server that phones reach is served, whatever has become of Palisade on its host.
-        let is_served = self.is_answering(vps.id);
+        let is_served = self.is_answering(server.id);
         #[cfg(bug = "answering_server_fails_over")]
         let is_served = is_served && !log_format::planted::is_on("answering_server_fails_over");
         let down_since = self.down_since(host).filter(|_| !is_served);
@@ -130,10 +130,10 @@ impl Compute {
             .or_else(|| {
                 Some((
                     OutageReason::Pool,
-                    self.pool_broken_since(&vps.place).filter(|_| !self.is_shared(&vps.place))?,
+                    self.pool_broken_since(&server.place).filter(|_| !self.is_shared(&server.place))?,
                 ))
             })
-            .or_else(|| Some((OutageReason::Uplink, self.lost_uplink(host, &vps.profile.nics)?.1)))
+            .or_else(|| Some((OutageReason::Uplink, self.lost_uplink(host, &server.profile.nics)?.1)))
     }
 
     /// When a host last got a lost uplink back. Others that lack theirs may be about to follow.

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use super::automatic::{FailoverHold, Failure};
 use super::faults::OutageReason;
 use crate::decide::compute::servers::shared::Recovery;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// What would become of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,32 +59,32 @@ impl<'a> Survival<'a> {
 impl Compute {
     /// The fate of each server of a host, in the order of a failover. Each one that fails over
     /// leaves less room for the next. Servers that a site runs are left out.
-    pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Vps, Survival<'_>)> {
+    pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Server, Survival<'_>)> {
         let mut memory = BTreeMap::from_iter(self.engine_hosts().map(|own| (own, self.booked_memory(own))));
         let since = self.down_since(host).unwrap_or(now);
         let (mut fates, naming) = (Vec::new(), OnceCell::new());
-        for vps in
-            self.servers_by_priority(host).into_iter().filter(|vps| self.taken_over_by(vps.id).is_none())
+        for server in
+            self.servers_by_priority(host).into_iter().filter(|server| self.taken_over_by(server.id).is_none())
         {
             let booked = |own| memory.get(&own).copied().unwrap_or_default();
             let failure =
                 Failure { outage: OutageReason::Host, since, heard: Some(since), booked: &booked, naming: &naming };
-            let usable = self.recoveries(vps).filter(|own| self.could_take_over(vps, *own));
+            let usable = self.recoveries(server).filter(|own| self.could_take_over(server, *own));
             let outcome = match (
                 usable.min_by_key(|own| own.point.map(|point| self.is_outdated(point))),
-                self.failover_after(vps, failure, now),
+                self.failover_after(server, failure, now),
             ) {
                 (None, _) => Survival::NoReplica,
-                (Some(at), _) if !vps.is_on => Survival::SwitchedOff(at),
+                (Some(at), _) if !server.is_on => Survival::SwitchedOff(at),
                 (Some(at), _) if !keeps_majority => Survival::NeedsPerson(at, ManualReason::NoMajority),
                 (Some(at), None) => Survival::NeedsPerson(at, ManualReason::Manual),
                 (Some(at), Some(Err(hold))) => Survival::NeedsPerson(at, ManualReason::Held(hold)),
                 (Some(_), Some(Ok(at))) => Survival::FailsOver(at),
             };
             if let Survival::FailsOver(at) = outcome {
-                *memory.entry(at.host).or_default() += vps.profile.memory_bytes;
+                *memory.entry(at.host).or_default() += server.profile.memory_bytes;
             }
-            fates.push((vps, outcome));
+            fates.push((server, outcome));
         }
         fates
     }

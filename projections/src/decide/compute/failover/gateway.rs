@@ -3,9 +3,9 @@
 
 use log_format::event::{
     Event, Feature, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet,
-    Privilege, Sealed, ServersAsked, VpsNetwork,
+    Privilege, Sealed, ServersAsked, ServerNetwork,
 };
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
@@ -13,7 +13,7 @@ use crate::decide::access::reach::allow;
 use crate::decide::compute::command::FencingReport;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::fencing::GatewayFence;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// The most networks whose fence one log entry sets; an entry holds 1,024 events.
 const MAX_FENCES_PER_ENTRY: usize = 512;
@@ -51,18 +51,18 @@ impl FenceGap {
 
 impl Compute {
     /// How a network is to be fenced.
-    pub fn network_fence(&self, network: &VpsNetwork) -> NetworkFence {
+    pub fn network_fence(&self, network: &ServerNetwork) -> NetworkFence {
         self.fencing.networks.get(&network.name.to_ascii_lowercase()).map(|own| own.fence).unwrap_or_default()
     }
 
     /// Whether a network has a gateway that could fence its servers: one that is no host and no guest.
-    pub fn has_single_gateway(&self, network: &VpsNetwork) -> bool {
+    pub fn has_single_gateway(&self, network: &ServerNetwork) -> bool {
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
         self.is_probed(network) && known.is_none_or(|own| own.paths.values().all(|path| !path.is_gateway))
     }
 
     /// The networks that have the majority's fence only because they are older than the gateway's.
-    pub(in crate::decide::compute) fn networks_awaiting_fence(&self) -> impl Iterator<Item = &VpsNetwork> {
+    pub(in crate::decide::compute) fn networks_awaiting_fence(&self) -> impl Iterator<Item = &ServerNetwork> {
         let is_due = self.has(Feature::ChosenSettings);
         self.networks.iter().filter_map(move |(key, network)| {
             let known = self.fencing.networks.get(key);
@@ -78,8 +78,8 @@ impl Compute {
     }
 
     /// How a server is fenced by its gateway; `None`: it has the majority's lease, or none.
-    pub fn fence_of(&self, vps: VpsId) -> Option<&GatewayFence> {
-        self.fencing.servers.get(&vps)
+    pub fn fence_of(&self, server: ServerId) -> Option<&GatewayFence> {
+        self.fencing.servers.get(&server)
     }
 
     /// The name of the network of each server that its gateway fences.
@@ -88,28 +88,28 @@ impl Compute {
     }
 
     /// Whether a server stays on the network for as long as it hears its gateway.
-    pub fn is_armed(&self, vps: VpsId) -> bool {
-        self.fence_of(vps).is_some_and(|fence| fence.stage == FenceStage::Armed)
+    pub fn is_armed(&self, server: ServerId) -> bool {
+        self.fence_of(server).is_some_and(|fence| fence.stage == FenceStage::Armed)
     }
 
     /// Whether its gateway may keep a server on the network, whatever becomes of its lease.
-    pub fn is_kept_by_gateway(&self, vps: &Vps) -> bool {
-        self.needs_claims(vps) && self.fence_of(vps.id).is_some_and(|own| own.stage != FenceStage::Disarming)
+    pub fn is_kept_by_gateway(&self, server: &Server) -> bool {
+        self.needs_claims(server) && self.fence_of(server.id).is_some_and(|own| own.stage != FenceStage::Disarming)
     }
 
     /// Why its gateway should not fence a server.
-    pub fn fence_gap(&self, vps: &Vps) -> Option<FenceGap> {
-        let first = vps.profile.addresses().next().and_then(|own| self.network(&own.network));
-        let is_plain = |network: &VpsNetwork| {
+    pub fn fence_gap(&self, server: &Server) -> Option<FenceGap> {
+        let first = server.profile.addresses().next().and_then(|own| self.network(&own.network));
+        let is_plain = |network: &ServerNetwork| {
             let routing = self.routing_of(network);
             !routing.is_routed && routing.on_move.is_none()
         };
         let is_switched =
-            || self.forwards_of(vps.id).is_none() && self.networks_of(&vps.profile).all(is_plain);
+            || self.forwards_of(server.id).is_none() && self.networks_of(&server.profile).all(is_plain);
         let Some(network) = first.filter(|own| self.has_single_gateway(own) && is_switched()) else {
             return Some(FenceGap::NoSingleGateway);
         };
-        let (host, name) = (vps.place.host, network.name.as_str());
+        let (host, name) = (server.place.host, network.name.as_str());
         if self.network_fence(network) == NetworkFence::Majority {
             return Some(FenceGap::Chosen);
         }
@@ -121,7 +121,7 @@ impl Compute {
             return Some(FenceGap::GatewaySilent(host));
         }
         // A standby that phones do not reach takes nothing over, so it need not be heard.
-        let standbys = self.standbys(vps).filter(|own| self.path_trouble(*own, network).is_none());
+        let standbys = self.standbys(server).filter(|own| self.path_trouble(*own, network).is_none());
         let gap = |own| match [self.hears(host, own, name), self.hears(own, host, name)] {
             // Without the gateway's answers it could not claim the server.
             _ if self.is_probe_unanswered(own, name) && self.down_since(own).is_none() => {
@@ -138,24 +138,24 @@ impl Compute {
     }
 
     /// The stage that a server should begin now.
-    fn next_stage(&self, vps: &Vps) -> Option<FenceStage> {
-        let is_moving = || self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.changes_host());
-        let first = vps.profile.addresses().next().map(|own| (&own.network, own.address));
-        let next = match self.fence_of(vps.id) {
-            None => (self.is_leased(vps) && self.fence_gap(vps).is_none()).then_some(FenceStage::Arming),
+    fn next_stage(&self, server: &Server) -> Option<FenceStage> {
+        let is_moving = || self.open_jobs().any(|job| job.server() == Some(server.id) && job.changes_host());
+        let first = server.profile.addresses().next().map(|own| (&own.network, own.address));
+        let next = match self.fence_of(server.id) {
+            None => (self.is_leased(server) && self.fence_gap(server).is_none()).then_some(FenceStage::Arming),
             Some(fence) if fence.stage == FenceStage::Disarming => None,
             // A successor has no standby until its first copy, and must not lose its fence meanwhile.
             Some(fence) => (first != Some((&fence.network, fence.address))
-                || self.fence_gap(vps).is_some_and(|gap| gap != FenceGap::Untested))
+                || self.fence_gap(server).is_some_and(|gap| gap != FenceGap::Untested))
             .then_some(FenceStage::Disarming),
         };
         next.filter(|_| {
-            !self.is_away(vps.place.host) && self.down_since(vps.place.host).is_none() && !is_moving()
+            !self.is_away(server.place.host) && self.down_since(server.place.host).is_none() && !is_moving()
         })
     }
 
     /// The servers that should begin another stage, with that stage.
-    pub(in crate::decide::compute) fn next_stages(&self) -> Vec<(VpsId, FenceStage)> {
+    pub(in crate::decide::compute) fn next_stages(&self) -> Vec<(ServerId, FenceStage)> {
         let is_of_use = !self.fencing.servers.is_empty()
             || self
                 .fencing
@@ -163,46 +163,46 @@ impl Compute {
                 .values()
                 .any(|own| own.has_answered && own.fence == NetworkFence::Gateway);
         let all = self.servers().take_while(|_| is_of_use);
-        all.filter_map(|vps| Some((vps.id, self.next_stage(vps)?))).collect()
+        all.filter_map(|server| Some((server.id, self.next_stage(server)?))).collect()
     }
 
     /// Whether a server answers the standbys that ask for it, and since when. One answer outweighs
     /// any silence.
-    pub fn answer_of(&self, vps: VpsId) -> Option<(bool, Timestamp)> {
-        let all = self.fencing.answers.get(&vps)?.iter().filter(|(host, _)| !self.is_away(**host));
+    pub fn answer_of(&self, server: ServerId) -> Option<(bool, Timestamp)> {
+        let all = self.fencing.answers.get(&server)?.iter().filter(|(host, _)| !self.is_away(**host));
         all.map(|(_, answer)| *answer).max()
     }
 
     /// Whether a server is known to answer on the phones' network.
-    pub fn is_answering(&self, vps: VpsId) -> bool {
-        self.answer_of(vps).is_some_and(|(answers, _)| answers)
+    pub fn is_answering(&self, server: ServerId) -> bool {
+        self.answer_of(server).is_some_and(|(answers, _)| answers)
     }
 
     /// Since when a server is known not to answer there.
-    pub fn unanswered_since(&self, vps: VpsId) -> Option<Timestamp> {
-        self.answer_of(vps).filter(|(answers, _)| !answers).map(|(_, since)| since)
+    pub fn unanswered_since(&self, server: ServerId) -> Option<Timestamp> {
+        self.answer_of(server).filter(|(answers, _)| !answers).map(|(_, since)| since)
     }
 
     /// What the log has of a standby's questions: each server, and whether it answers.
-    pub fn answers_to(&self, host: HostId) -> impl Iterator<Item = (VpsId, bool)> {
+    pub fn answers_to(&self, host: HostId) -> impl Iterator<Item = (ServerId, bool)> {
         self.fencing.answers.iter().filter_map(move |(id, answers)| Some((*id, answers.get(&host)?.0)))
     }
 
     /// Whether a server of a host is silent on the phones' network, and none answers there.
     pub fn has_vanished(&self, host: HostId) -> bool {
         let own =
-            self.fencing.answers.keys().filter(|id| self.vps(**id).is_some_and(|vps| vps.place.host == host));
+            self.fencing.answers.keys().filter(|id| self.server(**id).is_some_and(|server| server.place.host == host));
         own.filter_map(|id| Some(self.answer_of(*id)?.0)).max() == Some(false)
     }
 
     /// The last epoch in which a server is its host's for certain. A takeover claims the next one.
-    pub fn settled_epoch(&self, vps: &Vps) -> Epoch {
-        self.takeover_of(vps).map_or(vps.epoch, |job| Epoch::new(job.epoch.get().saturating_sub(1)))
+    pub fn settled_epoch(&self, server: &Server) -> Epoch {
+        self.takeover_of(server).map_or(server.epoch, |job| Epoch::new(job.epoch.get().saturating_sub(1)))
     }
 
     /// Whether a standby could find a server silent, and claim it. That needs the gateway.
-    pub(super) fn could_ask(&self, vps: &Vps, standby: HostId) -> bool {
-        let fence = self.fence_of(vps.id).filter(|_| self.needs_claims(vps));
+    pub(super) fn could_ask(&self, server: &Server, standby: HostId) -> bool {
+        let fence = self.fence_of(server.id).filter(|_| self.needs_claims(server));
         fence.is_none_or(|own| {
             self.fault_since(standby, &HostFault::Uplink(own.network.clone())).is_none()
                 && !self.is_probe_unanswered(standby, &own.network)
@@ -210,9 +210,9 @@ impl Compute {
     }
 
     /// Whether a server's host is known not to hear the claims of a standby.
-    pub(super) fn misses_claims_of(&self, vps: &Vps, standby: HostId) -> bool {
-        self.fence_of(vps.id)
-            .is_some_and(|own| self.hears(vps.place.host, standby, &own.network) == Some(false))
+    pub(super) fn misses_claims_of(&self, server: &Server, standby: HostId) -> bool {
+        self.fence_of(server.id)
+            .is_some_and(|own| self.hears(server.place.host, standby, &own.network) == Some(false))
     }
 }
 
@@ -258,8 +258,8 @@ impl Rules<'_> {
             FencingReport::Paths(found) => Some(self.record_paths(found)),
             FencingReport::Staged(servers) => Some(self.complete_stages(&servers)),
             FencingReport::Asked(answers) => Some(self.record_answers(&answers)),
-            FencingReport::RanAlone { vps, pool, holder } => self.record_run_alone(vps, pool, holder),
-            FencingReport::RanDeleted(vps, pool, profile) => self.record_run_of_deleted(vps, pool, *profile),
+            FencingReport::RanAlone { server, pool, holder } => self.record_run_alone(server, pool, holder),
+            FencingReport::RanDeleted(server, pool, profile) => self.record_run_of_deleted(server, pool, *profile),
         }
     }
 
@@ -268,8 +268,8 @@ impl Rules<'_> {
     }
 
     /// A late report names an earlier stage, and so changes nothing.
-    fn complete_stages(&self, servers: &[(VpsId, Timestamp)]) -> Vec<Event> {
-        let next = |(id, since): &(VpsId, Timestamp)| {
+    fn complete_stages(&self, servers: &[(ServerId, Timestamp)]) -> Vec<Event> {
+        let next = |(id, since): &(ServerId, Timestamp)| {
             self.server_of_reporter(*id)?;
             match self.compute.fence_of(*id).filter(|fence| fence.since == *since)?.stage {
                 FenceStage::Arming => Some((*id, FenceStage::Armed)),
@@ -281,11 +281,11 @@ impl Rules<'_> {
     }
 
     /// An answer about a server's former host changes nothing.
-    fn record_answers(&self, answers: &[(VpsId, HostId, Option<bool>)]) -> Vec<Event> {
+    fn record_answers(&self, answers: &[(ServerId, HostId, Option<bool>)]) -> Vec<Event> {
         let (host, compute) = (self.command.origin.host, self.compute);
-        let is_news = |(id, holder, answer): &&(VpsId, HostId, Option<bool>)| {
+        let is_news = |(id, holder, answer): &&(ServerId, HostId, Option<bool>)| {
             let known = compute.fencing.answers.get(id).and_then(|all| all.get(&host)).map(|own| own.0);
-            let is_there = compute.vps(*id).is_some_and(|vps| vps.place.host == *holder && *holder != host);
+            let is_there = compute.server(*id).is_some_and(|server| server.place.host == *holder && *holder != host);
             known != *answer && is_there && compute.fence_of(*id).is_some()
         };
         let events = |answer| {
@@ -297,7 +297,7 @@ impl Rules<'_> {
     }
 }
 
-fn stage_events(next: &[(VpsId, FenceStage)]) -> Vec<Event> {
+fn stage_events(next: &[(ServerId, FenceStage)]) -> Vec<Event> {
     let events = |stage| {
         let ids = Vec::from_iter(next.iter().filter(|own| own.1 == stage).map(|own| own.0));
         Vec::from_iter(

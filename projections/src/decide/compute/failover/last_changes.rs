@@ -106,7 +106,7 @@ impl Rules<'_> {
 
 /// The snapshot with the last changes of a takeover, at its source and at its target.
 pub(in crate::decide::compute) fn last_snapshots_of(job: &Job) -> Vec<Leftover> {
-    let Some(vps) = job.vps() else { return Vec::new() };
+    let Some(server) = job.server() else { return Vec::new() };
     let places = [&job.at].into_iter().chain(job.work.target());
-    places.map(|place| leftover_in(place, vps, LeftoverKind::Snapshot(job.last_point()))).collect()
+    places.map(|place| leftover_in(place, server, LeftoverKind::Snapshot(job.last_point()))).collect()
 }

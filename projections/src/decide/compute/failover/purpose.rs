@@ -3,24 +3,24 @@
 
 use log_format::event::{Actor, JobKind, JobOutcome};
 
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 impl Compute {
     /// Whether no takeover, failover or drain is known to have brought a server to its host. Old
     /// tasks are forgotten, so a server that has stayed for long counts as moved on purpose.
-    pub fn was_moved_on_purpose(&self, vps: &Vps) -> bool {
-        let drain = vps.former_place.as_ref().and_then(|former| self.drain_of(former.host));
-        if drain.is_some_and(|drain| drain.moved.contains_key(&vps.id)) {
+    pub fn was_moved_on_purpose(&self, server: &Server) -> bool {
+        let drain = server.former_place.as_ref().and_then(|former| self.drain_of(former.host));
+        if drain.is_some_and(|drain| drain.moved.contains_key(&server.id)) {
             return false;
         }
         let moves = self.jobs().filter(|job| {
-            job.vps() == Some(vps.id)
+            job.server() == Some(server.id)
                 && job.changes_host()
                 && matches!(job.end, Some((_, JobOutcome::Completed)))
         });
         match moves.max_by_key(|job| job.started_at) {
             Some(job) => matches!(job.work, JobKind::Move { .. }) && job.by != Actor::System,
-            None => vps.failovers.is_empty(),
+            None => server.failovers.is_empty(),
         }
     }
 }

@@ -6,7 +6,7 @@ use log_format::event::{
     Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, JobKind, Leftover, LeftoverKind,
     Pool, PoolRef, SiteRole, SnapshotPurpose, StoreKind,
 };
-use log_format::ids::{Epoch, HostId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
@@ -29,8 +29,8 @@ impl Compute {
 
     /// Why another machine cannot take the place of a silent host now.
     pub(in crate::decide) fn why_cannot_replace(&self, host: HostId) -> Option<String> {
-        if let Some(vps) = self.servers_at(host).find(|vps| self.is_answering(vps.id)) {
-            return Some(format!("its server {} still answers on the network", vps.profile.name));
+        if let Some(server) = self.servers_at(host).find(|server| self.is_answering(server.id)) {
+            return Some(format!("its server {} still answers on the network", server.profile.name));
         }
         let is_there =
             |job: &&Job| job.at.host == host || job.work.target().is_some_and(|to| to.host == host);
@@ -52,12 +52,12 @@ impl Compute {
             moves
         };
         let follow_id = |id: &mut HostId| *id = if *id == former { host } else { *id };
-        for vps in self.servers.values_mut() {
-            vps.former_place.iter_mut().for_each(|place| _ = follow(place));
-            if follow(&mut vps.place) {
-                (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
-                (vps.condition, vps.waived_at) = ((Condition::Stopped(None), at), None);
-                self.fencing.forget_server(vps.id);
+        for server in self.servers.values_mut() {
+            server.former_place.iter_mut().for_each(|place| _ = follow(place));
+            if follow(&mut server.place) {
+                (server.generation, server.is_reconciled) = (server.generation + 1, false);
+                (server.condition, server.waived_at) = ((Condition::Stopped(None), at), None);
+                self.fencing.forget_server(server.id);
             }
         }
         for point in self.points.values_mut().flatten() {
@@ -81,7 +81,7 @@ impl Compute {
         // The new system wipes no volume that it has not stopped and taken a snapshot of.
         let followed = |(mut leftover, job): (Leftover, _)| {
             if let (true, LeftoverKind::Volume(epoch)) = (follow(&mut leftover.place), leftover.remains) {
-                let point = u128::from_be_bytes(leftover.vps.get()) ^ u128::from(at.nanos());
+                let point = u128::from_be_bytes(leftover.server.get()) ^ u128::from(at.nanos());
                 leftover.remains = LeftoverKind::Diverged(epoch, RecoveryPointId::new(point.to_be_bytes()));
             }
             (leftover, job)
@@ -120,8 +120,8 @@ impl Compute {
         };
         let renumber = |own: &mut Forwards| own.outside.address = new(own).unwrap_or(own.outside.address);
         for id in self.change_forwards(|own| new(own).is_some(), renumber) {
-            if let Some(vps) = self.servers.get_mut(&id).filter(|vps| vps.is_on) {
-                (vps.generation, vps.is_reconciled, vps.is_outdated) = (vps.generation + 1, false, true);
+            if let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_on) {
+                (server.generation, server.is_reconciled, server.is_outdated) = (server.generation + 1, false, true);
             }
         }
         self.follow_addresses_of(event.host, &event.addresses);
@@ -138,21 +138,21 @@ const fn receiver_of(role: &mut SiteRole) -> Option<&mut HostId> {
 
 impl Rules<'_> {
     /// Makes data left behind of a volume whose server lives on another host.
-    pub(in crate::decide::compute) fn leave_behind(&self, place: &PoolRef, id: VpsId) -> Decided {
+    pub(in crate::decide::compute) fn leave_behind(&self, place: &PoolRef, id: ServerId) -> Decided {
         self.require_adopted_pool(place)?;
-        let vps = self.compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        let server = self.compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         if self.compute.knows_volume_at(id, place.host) || self.compute.is_shared(place) {
             return Ok(Vec::new());
         }
         // Such a task makes way by itself.
-        self.refuse_if_busy(vps, Job::has_own_epoch)?;
-        Ok(self.set_aside(place, id, vps.epoch))
+        self.refuse_if_busy(server, Job::has_own_epoch)?;
+        Ok(self.set_aside(place, id, server.epoch))
     }
 
     pub(in crate::decide::compute) fn set_aside(
         &self,
         place: &PoolRef,
-        id: VpsId,
+        id: ServerId,
         epoch: Epoch,
     ) -> Vec<Event> {
         let left = LeftoverKind::Diverged(epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")));

@@ -1,7 +1,7 @@
 //! What the cluster gives up with a host, and what goes to another one.
 
-use log_format::event::{Dataset, Destination, Feature, RecoveryPoint, PoolRef, SnapshotPurpose, VpsSpec};
-use log_format::ids::{HostId, VpsId};
+use log_format::event::{Dataset, Destination, Feature, RecoveryPoint, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::ids::{HostId, ServerId};
 
 use crate::decide::compute::state::servers::AddedImage;
 use crate::decide::compute::state::{Compute, ScheduleState};
@@ -12,7 +12,7 @@ pub struct HostTies<'a> {
     /// Its backups, snapshots, recovery points and data left behind. The cluster forgets them.
     pub copies: Vec<&'a RecoveryPoint>,
     /// The servers whose data it would keep as left behind if it came back.
-    pub abandoned: Vec<(VpsId, &'a VpsSpec)>,
+    pub abandoned: Vec<(ServerId, &'a ServerSpec)>,
     /// The datasets in its pools. Their jobs fail until they get another dataset.
     pub datasets: Vec<&'a Dataset>,
     /// The replication jobs whose target it is. Another host stands in until they get a new one.
@@ -87,8 +87,8 @@ impl Compute {
         self.pass_images_on();
         self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
         let gone = self.points().filter(|point| self.goes_with(point, host));
-        for (vps, id, place) in Vec::from_iter(gone.map(|point| (point.vps, point.id, point.place.clone()))) {
-            self.forget_points(vps, |point| point.id == id && point.place == place);
+        for (server, id, place) in Vec::from_iter(gone.map(|point| (point.server, point.id, point.place.clone()))) {
+            self.forget_points(server, |point| point.id == id && point.place == place);
         }
         let homeless = self.datasets().filter(|own| own.place.host == host && self.outlives_host(&own.name));
         let new_places =

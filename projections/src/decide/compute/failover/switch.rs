@@ -1,7 +1,7 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
 use log_format::event::{Actor, JobKind, Kind, RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::automatic::FAILOVER_REASON;
 use crate::decide::Refused;
@@ -9,21 +9,21 @@ use crate::decide::access::values::check_text;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
-use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::Server;
 use crate::decide::compute::state::job::Job;
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn move_vps(&self, id: VpsId, to: Option<HostId>) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
-        let former = vps.former_place.as_ref();
+    pub(in crate::decide::compute) fn move_server(&self, id: ServerId, to: Option<HostId>) -> Decided {
+        let server = self.server(id, Privilege::ServerTakeover)?;
+        let former = server.former_place.as_ref();
         let to = to.or(former.map(|place| place.host)).ok_or_else(|| {
             let detail =
-                format!("{} has never had another host; use `palisade server move`", vps.profile.name);
+                format!("{} has never had another host; use `palisade server move`", server.profile.name);
             Refused::Conflict("never_moved", detail)
         })?;
-        self.require_another_host(vps, to)?;
-        self.require_active_host(vps.place.host)?;
-        let needs = self.compute.in_like_pool(vps, Requirements::with_capacity(&vps.profile));
+        self.require_another_host(server, to)?;
+        self.require_active_host(server.place.host)?;
+        let needs = self.compute.in_like_pool(server, Requirements::with_capacity(&server.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let in_pools =
             self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
@@ -34,84 +34,84 @@ impl<'a> Rules<'a> {
             })
             .filter(|_| needs.location.is_none())
             .map(|place| place.pool.as_str());
-        let must_fit = if self.has_booked_room(vps, to) { None } else { needs.must_fit };
-        self.start_move(vps, self.place_on(to, Requirements { pool, must_fit, ..needs })?)
+        let must_fit = if self.has_booked_room(server, to) { None } else { needs.must_fit };
+        self.start_move(server, self.place_on(to, Requirements { pool, must_fit, ..needs })?)
     }
 
     /// Whether a server's memory counts on a host already, for a move that the next one replaces.
-    fn has_booked_room(&self, vps: &Vps, host: HostId) -> bool {
-        let mut waiting = self.jobs_on(vps.id).filter(|job| job.is_move_awaiting_idle());
+    fn has_booked_room(&self, server: &Server, host: HostId) -> bool {
+        let mut waiting = self.jobs_on(server.id).filter(|job| job.is_move_awaiting_idle());
         waiting.any(|job| job.work.target().is_some_and(|to| to.host == host))
     }
 
-    pub(in crate::decide::compute) fn start_move_to_pool(&self, id: VpsId, to: &PoolRef) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
+    pub(in crate::decide::compute) fn start_move_to_pool(&self, id: ServerId, to: &PoolRef) -> Decided {
+        let server = self.server(id, Privilege::ServerTakeover)?;
         let (name, refuse) =
-            (&vps.profile.name, |advice: String| Err(Refused::invalid("pool", &to.pool, advice)));
-        if *to == vps.place {
+            (&server.profile.name, |advice: String| Err(Refused::invalid("pool", &to.pool, advice)));
+        if *to == server.place {
             return refuse(format!("has {name} already; choose another pool or host"));
         }
-        self.require_active_host(vps.place.host).and_then(|()| self.require_pool(to))?;
-        let store = self.compute.pool(to).map(|pool| pool.kind.inner(vps.profile.engine));
-        if let Some(own) = self.compute.store_of(vps).filter(|own| Some(*own) != store) {
+        self.require_active_host(server.place.host).and_then(|()| self.require_pool(to))?;
+        let store = self.compute.pool(to).map(|pool| pool.kind.inner(server.profile.engine));
+        if let Some(own) = self.compute.store_of(server).filter(|own| Some(*own) != store) {
             let own = own.name();
             return refuse(format!(
                 "takes no snapshots of {own}; use `palisade server export` and `import` for {name}"
             ));
         }
-        let is_booked = to.host == vps.place.host || self.has_booked_room(vps, to.host);
-        let must_fit = (!is_booked).then_some(&vps.profile);
+        let is_booked = to.host == server.place.host || self.has_booked_room(server, to.host);
+        let must_fit = (!is_booked).then_some(&server.profile);
         let to =
-            self.place_on(to.host, Requirements { pool: Some(&to.pool), must_fit, ..Requirements::of(&vps.profile) })?;
-        self.require_free_image(vps, &to).and_then(|()| self.start_move(vps, to))
+            self.place_on(to.host, Requirements { pool: Some(&to.pool), must_fit, ..Requirements::of(&server.profile) })?;
+        self.require_free_image(server, &to).and_then(|()| self.start_move(server, to))
     }
 
-    fn start_move(&self, vps: &Vps, to: PoolRef) -> Decided {
+    fn start_move(&self, server: &Server, to: PoolRef) -> Decided {
         // A person's newer order counts. The cluster's own moves leave a waiting one alone.
         let is_asked = self.actor() != Actor::System;
         let gives_way = |job: &Job| job.run().is_some() || (is_asked && job.is_move_awaiting_idle());
-        let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
+        let mut events = self.end_jobs_or_refuse(server, gives_way)?;
+        events.extend(self.start(Some(server.subject()), server.place.clone(), JobKind::Move { to })?);
         Ok(events)
     }
 
     pub(in crate::decide::compute) fn take_over(
         &self,
-        id: VpsId,
+        id: ServerId,
         (to, point): (HostId, Option<RecoveryPointId>),
         is_forced: bool,
         reason: String,
     ) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        let server = self.server(id, Privilege::ServerTakeover)?;
         check_text("reason", &reason)?;
-        self.refuse_if_at_site(vps)?;
+        self.refuse_if_at_site(server)?;
         if is_forced {
-            self.rights.require(Privilege::VpsTakeoverForce)?;
+            self.rights.require(Privilege::ServerTakeoverForce)?;
         }
-        self.require_another_host(vps, to)?;
+        self.require_another_host(server, to)?;
         let is_point_named = point.is_some();
         // A server in a shared pool goes back to a recovery point only if a person names that.
-        let (needs, point) = if point.is_none() && self.compute.is_shared(&vps.place) {
-            (self.compute.in_like_pool(vps, Requirements::of(&vps.profile)), RecoveryPointId::default())
+        let (needs, point) = if point.is_none() && self.compute.is_shared(&server.place) {
+            (self.compute.in_like_pool(server, Requirements::of(&server.profile)), RecoveryPointId::default())
         } else {
-            let point = self.replica(vps, to, point)?;
-            (Requirements { pool: Some(&point.place.pool), ..Requirements::of(&vps.profile) }, point.id)
+            let point = self.replica(server, to, point)?;
+            (Requirements { pool: Some(&point.place.pool), ..Requirements::of(&server.profile) }, point.id)
         };
         let to = self.place_on(to, needs)?;
         // Ignore `--force` if the source host answers: it can stop the server itself, which is
         // safer.
-        let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
-        if !is_forced && self.silent_since(vps.place.host).is_some() && !self.compute.has_lease(vps) {
-            let detail = self.advice_to_force(vps.place.host, &vps.profile.name);
+        let is_forced = is_forced && self.silent_since(server.place.host).is_some();
+        if !is_forced && self.silent_since(server.place.host).is_some() && !self.compute.has_lease(server) {
+            let detail = self.advice_to_force(server.place.host, &server.profile.name);
             return Err(Refused::Conflict("host_inactive", detail));
         }
         let is_suspicion =
-            self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_jobs_in_failover(vps);
-        let mut events = if is_suspicion { Vec::new() } else { self.end_jobs_for_takeover(vps, is_forced)? };
+            self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_jobs_in_failover(server);
+        let mut events = if is_suspicion { Vec::new() } else { self.end_jobs_for_takeover(server, is_forced)? };
         let work = JobKind::Takeover { to, point, is_forced, reason };
-        let mut started = self.start(Some(vps.subject()), vps.place.clone(), work)?;
-        if !is_point_named && let Some(planned) = self.plan_last_changes(&vps.place) {
-            self.refuse_half_an_update(vps)?;
+        let mut started = self.start(Some(server.subject()), server.place.clone(), work)?;
+        if !is_point_named && let Some(planned) = self.plan_last_changes(&server.place) {
+            self.refuse_half_an_update(server)?;
             started.retain(|event| event.kind() != Kind::JobPlanned);
             started.push(planned);
         }
@@ -119,12 +119,12 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    fn end_jobs_for_takeover(&self, vps: &Vps, is_forced: bool) -> Decided {
+    fn end_jobs_for_takeover(&self, server: &Server, is_forced: bool) -> Decided {
         // A forced takeover replaces a takeover that is still waiting for the source's lease to
         // expire.
         let gives_way = |job: &Job| match job.work {
             JobKind::Takeover { .. } => is_forced,
-            JobKind::Clone { original } => original == vps.id,
+            JobKind::Clone { original } => original == server.id,
             // Wait for a rollback on a host that answers, or the server could be left without a
             // volume.
             JobKind::Rollback { .. } => {
@@ -144,15 +144,15 @@ impl<'a> Rules<'a> {
             | JobKind::Delete
             | JobKind::RestoreTest { .. } => false,
         };
-        self.end_jobs_or_refuse(vps, gives_way)
+        self.end_jobs_or_refuse(server, gives_way)
     }
 
     /// The last changes would hold a part of an update, which the new host could not roll back.
-    fn refuse_half_an_update(&self, vps: &Vps) -> Result<(), Refused> {
-        if !self.compute.is_in_update(vps.id) {
+    fn refuse_half_an_update(&self, server: &Server) -> Result<(), Refused> {
+        if !self.compute.is_in_update(server.id) {
             return Ok(());
         }
-        let name = &vps.profile.name;
+        let name = &server.profile.name;
         let detail = format!("{name} is being updated; wait for the end of that, or choose a --point");
         Err(Refused::Conflict("vps_busy", detail))
     }
@@ -165,16 +165,16 @@ impl<'a> Rules<'a> {
         )
     }
 
-    fn require_another_host(&self, vps: &Vps, to: HostId) -> Result<(), Refused> {
-        let advice = format!("is the host of {} already; choose another one", vps.profile.name);
-        if to == vps.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
+    fn require_another_host(&self, server: &Server, to: HostId) -> Result<(), Refused> {
+        let advice = format!("is the host of {} already; choose another one", server.profile.name);
+        if to == server.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
     }
 
     /// Finds a server's recovery point on a host; without `id`, the newest one.
-    fn replica(&self, vps: &'a Vps, host: HostId, id: Option<RecoveryPointId>) -> Result<&'a RecoveryPoint, Refused> {
-        let mut there = self.compute.replicas(vps).filter(|point| point.place.host == host);
+    fn replica(&self, server: &'a Server, host: HostId, id: Option<RecoveryPointId>) -> Result<&'a RecoveryPoint, Refused> {
+        let mut there = self.compute.replicas(server).filter(|point| point.place.host == host);
         there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
-            let (host, name) = (self.host_name(host), &vps.profile.name);
+            let (host, name) = (self.host_name(host), &server.profile.name);
             let which = if id.is_some() { "no such" } else { "no" };
             let detail = format!(
                 "host {host} has {which} recovery point of {name}; see `palisade server points {name}`"
@@ -183,14 +183,14 @@ impl<'a> Rules<'a> {
         })
     }
 
-    pub(in crate::decide::compute) fn restore_test_on_host(&self, id: VpsId, host: HostId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
-        self.start_test_boot(self.replica(vps, host, None)?)
+    pub(in crate::decide::compute) fn restore_test_on_host(&self, id: ServerId, host: HostId) -> Decided {
+        let server = self.server(id, Privilege::ServerTakeover)?;
+        self.start_test_boot(self.replica(server, host, None)?)
     }
 
     pub(in crate::decide::compute) fn restore_test(&self, point: RecoveryPointId) -> Decided {
         let point = self.point(point)?;
-        self.rights.require(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::ServerEdit)?;
         self.start_test_boot(point)
     }
 
@@ -211,7 +211,7 @@ impl<'a> Rules<'a> {
         if self.is_used_by_open_job(point) {
             return Err(Refused::InUse(id.to_string(), "tasks at work"));
         }
-        let copies = self.compute.points_of(point.vps).iter().filter(|copy| copy.id == id);
+        let copies = self.compute.points_of(point.server).iter().filter(|copy| copy.id == id);
         Ok(self.mark_for_removal(None, copies.map(snapshot).collect()))
     }
 

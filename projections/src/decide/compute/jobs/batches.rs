@@ -7,14 +7,14 @@ use log_format::event::{
     BatchAction, BatchAdvanced, BatchCancelled, BatchOrdered, BatchWork, Condition, Event, JobOutcome, Kind,
     Privilege, Problem, ProblemCode, BatchItem, BatchItemState,
 };
-use log_format::ids::{BatchId, RunId, VpsId};
+use log_format::ids::{BatchId, RunId, ServerId};
 
 use super::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::command::{BatchCommand, IdleWork};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::batches::Batch;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, ScheduleState, VpsState};
+use crate::decide::compute::state::{Compute, ScheduleState, ServerPhase};
 use crate::decide::compute::values::check_range;
 use crate::decide::{Caller, Command, Refused, Rights, SYSTEM};
 
@@ -38,16 +38,16 @@ const MAX_REFUSAL_CHARACTERS: usize = 500;
 
 const fn privilege_for(action: BatchAction) -> Privilege {
     match action {
-        BatchAction::Start | BatchAction::Stop | BatchAction::Restart => Privilege::VpsOperate,
-        BatchAction::Move => Privilege::VpsTakeover,
-        BatchAction::Update => Privilege::VpsEnter,
+        BatchAction::Start | BatchAction::Stop | BatchAction::Restart => Privilege::ServerOperate,
+        BatchAction::Move => Privilege::ServerTakeover,
+        BatchAction::Update => Privilege::ServerEnter,
         BatchAction::Replicate | BatchAction::Backup => Privilege::ReplicationEdit,
     }
 }
 
-fn refused_item(vps: VpsId, why: &Refused) -> BatchItem {
+fn refused_item(server: ServerId, why: &Refused) -> BatchItem {
     let detail = why.to_string().chars().take(MAX_REFUSAL_CHARACTERS).collect();
-    BatchItem { vps, job: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
+    BatchItem { server, job: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
 }
 
 /// `None` while the job is at work.
@@ -71,14 +71,14 @@ impl Batch {
 impl Compute {
     /// The end of a server's copies in these runs: the first that has not completed, or else the
     /// last.
-    fn end_of_copies(&self, vps: VpsId, runs: &[RunId]) -> Option<BatchItem> {
+    fn end_of_copies(&self, server: ServerId, runs: &[RunId]) -> Option<BatchItem> {
         let end_in = |id: &RunId| {
             let run = self.run(*id).map(|(_, run)| run);
             let mut jobs = run.iter().flat_map(|run| &run.jobs).filter_map(|id| self.job(*id));
-            match jobs.find(|job| job.vps() == Some(vps)) {
-                Some(job) => Some(BatchItem { vps, job: Some(job.id), state: end_of(job)? }),
-                None if run.is_some_and(|run| run.waiting.contains(&vps)) => None,
-                None => Some(BatchItem { vps, job: None, state: BatchItemState::Cancelled }),
+            match jobs.find(|job| job.server() == Some(server)) {
+                Some(job) => Some(BatchItem { server, job: Some(job.id), state: end_of(job)? }),
+                None if run.is_some_and(|run| run.waiting.contains(&server)) => None,
+                None => Some(BatchItem { server, job: None, state: BatchItemState::Cancelled }),
             }
         };
         let ends: Vec<BatchItem> = runs.iter().map(end_in).collect::<Option<_>>()?;
@@ -104,14 +104,14 @@ impl Rules<'_> {
         }
     }
 
-    pub(super) fn order_batch(&self, work: BatchWork, mut servers: Vec<VpsId>) -> Decided {
+    pub(super) fn order_batch(&self, work: BatchWork, mut servers: Vec<ServerId>) -> Decided {
         let mut seen = BTreeSet::new();
         servers.retain(|id| seen.insert(*id));
         if !(1..=MAX_BATCH_SERVERS).contains(&servers.len()) {
             let advice = format!("is no number of servers for a batch; name 1 to {MAX_BATCH_SERVERS}");
             return Err(Refused::invalid("vps", &servers.len().to_string(), advice));
         }
-        servers.iter().try_for_each(|id| self.vps(*id, privilege_for(work.action)).map(drop))?;
+        servers.iter().try_for_each(|id| self.server(*id, privilege_for(work.action)).map(drop))?;
         self.check_batch_work(work)?;
         let is_own = |batch: &&Batch| batch.subjects.iter().all(|own| self.rights.reaches(&own.partition));
         let open = || self.compute.open_batches();
@@ -195,9 +195,9 @@ impl Rules<'_> {
 
     /// An entry begins the work of one server, so that its audit record is of one customer.
     fn next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
-        let (work, vps) = (batch.order.work, batch.waiting().next()?);
-        if batch.overruled.contains(&vps) {
-            return Some((Vec::new(), vec![BatchItem { vps, job: None, state: BatchItemState::Cancelled }]));
+        let (work, server) = (batch.order.work, batch.waiting().next()?);
+        if batch.overruled.contains(&server) {
+            return Some((Vec::new(), vec![BatchItem { server, job: None, state: BatchItemState::Cancelled }]));
         }
         let is_busy =
             |item: &&BatchItem| !item.job.and_then(|id| self.compute.job(id)).is_some_and(Job::awaits_idle);
@@ -206,20 +206,20 @@ impl Rules<'_> {
             .then_some(())?;
         let begun = match (work.action, work.idle_seconds) {
             (BatchAction::Replicate | BatchAction::Backup, _) => return Some(self.next_copies(batch)),
-            (BatchAction::Start, _) => self.set_power(vps, true, None),
-            (BatchAction::Stop, None) => self.set_power(vps, false, None),
-            (BatchAction::Stop, Some(seconds)) => self.when_idle(vps, IdleWork::Stop(None), seconds),
-            (BatchAction::Restart, None) => self.restart(vps),
-            (BatchAction::Restart, Some(seconds)) => self.when_idle(vps, IdleWork::Restart, seconds),
-            (BatchAction::Move, _) => self.move_in_batch(vps, work),
-            (BatchAction::Update, _) => self.begin_update(vps, batch),
+            (BatchAction::Start, _) => self.set_power(server, true, None),
+            (BatchAction::Stop, None) => self.set_power(server, false, None),
+            (BatchAction::Stop, Some(seconds)) => self.when_idle(server, IdleWork::Stop(None), seconds),
+            (BatchAction::Restart, None) => self.restart(server),
+            (BatchAction::Restart, Some(seconds)) => self.when_idle(server, IdleWork::Restart, seconds),
+            (BatchAction::Move, _) => self.move_in_batch(server, work),
+            (BatchAction::Update, _) => self.begin_update(server, batch),
         };
         match begun.and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events)) {
             Ok(events) => {
                 let job =
                     events.iter().any(|event| event.kind() == Kind::JobStarted).then(|| self.new_job_id());
                 let state = if events.is_empty() { BatchItemState::Done } else { BatchItemState::Running(Vec::new()) };
-                Some((events, vec![BatchItem { vps, job, state }]))
+                Some((events, vec![BatchItem { server, job, state }]))
             }
             // The cluster or the customer has all tasks that it may have, until one ends.
             Err(Refused::Full(..) | Refused::Conflict("quota_exceeded", _))
@@ -227,40 +227,40 @@ impl Rules<'_> {
             {
                 None
             }
-            Err(why) => Some((Vec::new(), vec![refused_item(vps, &why)])),
+            Err(why) => Some((Vec::new(), vec![refused_item(server, &why)])),
         }
     }
 
-    fn move_in_batch(&self, id: VpsId, work: BatchWork) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
-        if work.to == Some(vps.place.host) {
+    fn move_in_batch(&self, id: ServerId, work: BatchWork) -> Decided {
+        let server = self.server(id, Privilege::ServerTakeover)?;
+        if work.to == Some(server.place.host) {
             return Ok(Vec::new());
         }
-        self.require_active_host(vps.place.host)?;
-        let to = work.to.or_else(|| self.compute.best_other_host(vps)).ok_or_else(|| {
-            let detail = format!("no other host can take {}; see `palisade capacity show`", vps.profile.name);
+        self.require_active_host(server.place.host)?;
+        let to = work.to.or_else(|| self.compute.best_other_host(server)).ok_or_else(|| {
+            let detail = format!("no other host can take {}; see `palisade capacity show`", server.profile.name);
             Refused::Conflict("no_capacity", detail)
         })?;
         match work.idle_seconds {
             Some(seconds) => self.when_idle(id, IdleWork::Move(Some(to)), seconds),
-            None => self.move_vps(id, Some(to)),
+            None => self.move_server(id, Some(to)),
         }
     }
 
     /// Several servers share a run of each job, which keeps to the hosts' bounds on copies.
     fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
-        let (mut by_job, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<VpsId>)>::new(), Vec::new());
-        for vps in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
-            match self.jobs_that_copy(vps, batch.order.work.action == BatchAction::Backup) {
+        let (mut by_job, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new(), Vec::new());
+        for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
+            match self.jobs_that_copy(server, batch.order.work.action == BatchAction::Backup) {
                 Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
                 Ok(plans) => {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
-                    items.push(BatchItem { vps, job: None, state: BatchItemState::Running(runs) });
+                    items.push(BatchItem { server, job: None, state: BatchItemState::Running(runs) });
                     for plan in plans {
-                        by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(vps);
+                        by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server);
                     }
                 }
-                Err(why) => items.push(refused_item(vps, &why)),
+                Err(why) => items.push(refused_item(server, &why)),
             }
             // Each turn names its runs, and all must fit into one event.
             if MAX_ITEMS <= by_job.len() {
@@ -275,26 +275,26 @@ impl Rules<'_> {
         if let BatchItemState::Running(runs) = &item.state
             && !runs.is_empty()
         {
-            return self.compute.end_of_copies(item.vps, runs);
+            return self.compute.end_of_copies(item.server, runs);
         }
         let mut state = item.job.and_then(|id| self.compute.job(id)).map_or(Some(BatchItemState::Done), end_of)?;
         if state == BatchItemState::Done && action != BatchAction::Move {
-            state = self.end_of_power(item.vps, action != BatchAction::Stop)?;
+            state = self.end_of_power(item.server, action != BatchAction::Stop)?;
         }
         Some(BatchItem { state, ..*item })
     }
 
     /// A start or a stop is over when the server's host has answered it, or cannot.
-    pub(super) fn end_of_power(&self, id: VpsId, is_on: bool) -> Option<BatchItemState> {
-        let Some(vps) = self.compute.vps(id).filter(|vps| vps.is_on == is_on) else {
+    pub(super) fn end_of_power(&self, id: ServerId, is_on: bool) -> Option<BatchItemState> {
+        let Some(server) = self.compute.server(id).filter(|server| server.is_on == is_on) else {
             return Some(BatchItemState::Cancelled);
         };
-        if let Err(why) = self.capabilities_of_active_host(vps.place.host) {
+        if let Err(why) = self.capabilities_of_active_host(server.place.host) {
             return Some(BatchItemState::Failed(Problem::new(ProblemCode::HostInactive, why.to_string())));
         }
-        match (self.compute.state_of(vps), &vps.condition.0) {
-            (VpsState::Failed, Condition::Failed(problem)) => Some(BatchItemState::Failed(problem.clone())),
-            (state, _) => matches!(state, VpsState::Running | VpsState::Stopped).then_some(BatchItemState::Done),
+        match (self.compute.state_of(server), &server.condition.0) {
+            (ServerPhase::Failed, Condition::Failed(problem)) => Some(BatchItemState::Failed(problem.clone())),
+            (state, _) => matches!(state, ServerPhase::Running | ServerPhase::Stopped).then_some(BatchItemState::Done),
         }
     }
 }

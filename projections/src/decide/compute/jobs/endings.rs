@@ -6,18 +6,18 @@ use std::collections::BTreeSet;
 use log_format::event::{
     Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, RecoveryPoint,
     RecoveryPointKept, RecoveryPointMeasured, PoolChange, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
-    VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved,
+    ServerChanged, ServerMoved, ServerPowerSet, ServerRemoved,
 };
 use log_format::ids::{Epoch, JobId, RecoveryPointId};
 
-use super::moves::vps_moved_event;
+use super::moves::server_moved_event;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
 use crate::decide::compute::failover::last_changes::last_snapshots_of;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::trunks::trunks_off_after_export;
-use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::Server;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::routine::BASE_SNAPSHOTS_PER_TARGET;
 use crate::decide::{Refused, Rejection, SYSTEM};
@@ -31,7 +31,7 @@ impl Rules<'_> {
             self.compute.job(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
         let refuse = |why: &str| Err(Refused::Conflict("cannot_cancel", format!("this task {why}")));
         self.rights.require(match job.work {
-            JobKind::Move { .. } | JobKind::Takeover { .. } => Privilege::VpsTakeover,
+            JobKind::Move { .. } | JobKind::Takeover { .. } => Privilege::ServerTakeover,
             JobKind::Copy { .. } => Privilege::ReplicationEdit,
             JobKind::Create { .. }
             | JobKind::Clone { .. }
@@ -39,9 +39,9 @@ impl Rules<'_> {
             | JobKind::Import
             | JobKind::RestoreTest { .. }
             | JobKind::Snapshot { .. }
-            | JobKind::Rollback { .. } => Privilege::VpsEdit,
-            JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
-            JobKind::Update { .. } => Privilege::VpsEnter,
+            | JobKind::Rollback { .. } => Privilege::ServerEdit,
+            JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::ServerOperate,
+            JobKind::Update { .. } => Privilege::ServerEnter,
             JobKind::AddImage { .. } | JobKind::Tidy(_) | JobKind::ChangePool(PoolChange::Scrub) => {
                 Privilege::StorageEdit
             }
@@ -77,11 +77,11 @@ impl Rules<'_> {
         let mut events =
             vec![JobEnded { job: job.id, subject: job.subject.clone(), ending: ending.clone() }.into()];
         let mut leftovers = temporary_data_of(job);
-        if let Some(vps) = job.vps().and_then(|id| self.compute.vps(id)) {
+        if let Some(server) = job.server().and_then(|id| self.compute.server(id)) {
             match ending {
-                JobOutcome::Completed => self.add_completion_events(job, vps, &mut events, &mut leftovers),
+                JobOutcome::Completed => self.add_completion_events(job, server, &mut events, &mut leftovers),
                 JobOutcome::Failed(_) | JobOutcome::Cancelled(_) => {
-                    self.add_undo_events(job, vps, &mut events, &mut leftovers)
+                    self.add_undo_events(job, server, &mut events, &mut leftovers)
                 }
             }
         }
@@ -97,7 +97,7 @@ impl Rules<'_> {
     fn add_completion_events(
         &self,
         job: &Job,
-        vps: &Vps,
+        server: &Server,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
@@ -113,38 +113,38 @@ impl Rules<'_> {
             | JobKind::Update { .. }
             | JobKind::Restart => {}
             JobKind::Stop { grace_seconds } => {
-                let (subject, grace_seconds) = (vps.subject(), *grace_seconds);
-                events.extend(vps.is_on.then(|| VpsPowerSet { subject, is_on: false, grace_seconds }.into()));
+                let (subject, grace_seconds) = (server.subject(), *grace_seconds);
+                events.extend(server.is_on.then(|| ServerPowerSet { subject, is_on: false, grace_seconds }.into()));
             }
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Import => {
-                events.extend(name_all_endpoints(&vps.profile));
-                events.extend(trunks_off_after_export(job, vps));
+                events.extend(name_all_endpoints(&server.profile));
+                events.extend(trunks_off_after_export(job, server));
             }
             JobKind::Restore { of, .. } => {
-                events.extend(name_all_endpoints(&vps.profile));
-                events.extend(self.add_restored_to_schedules(vps, *of));
+                events.extend(name_all_endpoints(&server.profile));
+                events.extend(self.add_restored_to_schedules(server, *of));
                 if self.compute.is_undelete(job) {
-                    self.complete_undelete(vps, leftovers);
+                    self.complete_undelete(server, leftovers);
                 }
             }
-            JobKind::Delete => self.complete_deletion((job, vps), events, leftovers),
-            JobKind::Copy { to, purpose, .. } => self.keep_copy(job, (vps, to, purpose), events, leftovers),
-            JobKind::Move { to } => self.complete_move(job, (vps, to), events, leftovers),
+            JobKind::Delete => self.complete_deletion((job, server), events, leftovers),
+            JobKind::Copy { to, purpose, .. } => self.keep_copy(job, (server, to, purpose), events, leftovers),
+            JobKind::Move { to } => self.complete_move(job, (server, to), events, leftovers),
             JobKind::Takeover { to, point, .. } => {
                 if job.has_sent_last_changes() {
-                    self.complete_move(job, (vps, to), events, leftovers);
+                    self.complete_move(job, (server, to), events, leftovers);
                 } else {
-                    events.extend(self.takeover_events(vps, to, *point));
+                    events.extend(self.takeover_events(server, to, *point));
                     let diverged = LeftoverKind::Diverged(job.epoch, job.point());
                     let remains = job.remains_without_data().unwrap_or(diverged);
-                    leftovers.push(leftover_in(&job.at, vps.id, remains));
+                    leftovers.push(leftover_in(&job.at, server.id, remains));
                 }
                 // Administrators stop a server to prepare its takeover, so one that was stopped
                 // before is started again.
-                let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
+                let (subject, grace_seconds) = (server.subject(), server.profile.grace_seconds);
                 let is_started =
-                    !vps.is_on && !job.is_switched_off && self.compute.taken_over_by(vps.id).is_none();
-                events.extend(is_started.then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
+                    !server.is_on && !job.is_switched_off && self.compute.taken_over_by(server.id).is_none();
+                events.extend(is_started.then(|| ServerPowerSet { subject, is_on: true, grace_seconds }.into()));
             }
         }
     }
@@ -153,11 +153,11 @@ impl Rules<'_> {
     fn keep_copy(
         &self,
         job: &Job,
-        (vps, to, purpose): (&Vps, &PoolRef, &SnapshotPurpose),
+        (server, to, purpose): (&Server, &PoolRef, &SnapshotPurpose),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        leftovers.extend(self.left_by_former_targets(vps, to, purpose));
+        leftovers.extend(self.left_by_former_targets(server, to, purpose));
         let dataset = job.repository.as_ref().and_then(|name| self.compute.dataset(name));
         let copies = [
             (dataset.map_or(to, |dataset| &dataset.place), purpose.clone()),
@@ -166,8 +166,8 @@ impl Rules<'_> {
         let snapshot = job.result_of(Step::Snapshot);
         let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
         for (place, purpose) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
-            let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
-            let point = RecoveryPoint { vps: vps.id, id, place, purpose, taken_at, profile };
+            let (id, place, profile) = (job.point(), place.clone(), server.profile.clone());
+            let point = RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile };
             self.keep_point_and_prune(job, point, events, leftovers);
         }
         if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
@@ -178,30 +178,30 @@ impl Rules<'_> {
     /// The events that move a server to the host of a recovery point. Each card gets back the MAC
     /// address stored in that point, since software licences are bound to it, unless another server
     /// has taken it. The IP addresses stay as they are.
-    fn takeover_events(&self, vps: &Vps, to: &PoolRef, point: RecoveryPointId) -> Vec<Event> {
-        let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
+    fn takeover_events(&self, server: &Server, to: &PoolRef, point: RecoveryPointId) -> Vec<Event> {
+        let (before, mut after) = (server.profile.clone(), server.profile.clone());
         let mut mac_held_by = None;
-        for then in self.compute.point(vps.id, point, to).iter().flat_map(|point| &point.profile.nics) {
-            let holder = self.compute.other_server_with_mac(then.mac, Some(vps.id));
+        for then in self.compute.point(server.id, point, to).iter().flat_map(|point| &point.profile.nics) {
+            let holder = self.compute.other_server_with_mac(then.mac, Some(server.id));
             let mac = if holder.is_some() { self.new_mac(&after.nics) } else { then.mac };
             let is_free = after.nics.iter().all(|card| card.mac != mac);
             if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
                 card.mac = mac;
                 mac_held_by = mac_held_by.or(holder.map(|holder| {
-                    let is_own = holder.profile.partition == vps.profile.partition;
+                    let is_own = holder.profile.partition == server.profile.partition;
                     if is_own { holder.profile.name.clone() } else { "another customer's server".to_owned() }
                 }));
             }
         }
         let changed =
-            (after != before).then(|| VpsChanged { vps: vps.id, after, before, is_live: false }.into());
-        [VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by }.into()]
+            (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into());
+        [ServerMoved { subject: server.subject(), to: to.clone(), mac_held_by }.into()]
             .into_iter()
             .chain(changed)
             .collect()
     }
 
-    fn add_undo_events(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+    fn add_undo_events(&self, job: &Job, server: &Server, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
         match &job.work {
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
@@ -216,8 +216,8 @@ impl Rules<'_> {
             | JobKind::Update { .. }
             | JobKind::Restart => {}
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import => {
-                events.push(VpsRemoved { subject: vps.subject() }.into());
-                leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
+                events.push(ServerRemoved { subject: server.subject() }.into());
+                leftovers.push(leftover_in(&job.at, server.id, LeftoverKind::Volume(job.epoch)));
             }
             // A job that ends in the log entry that starts it never reached a host, so nothing is
             // left.
@@ -226,13 +226,13 @@ impl Rules<'_> {
                 let target = job.result_of(Step::Snapshot).map(|_| to);
                 let places = [&job.at].into_iter().chain(target);
                 leftovers.extend(
-                    places.map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point()))),
+                    places.map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(job.point()))),
                 );
             }
             // It has made no volume, and a wipe in its epoch could hit that of the failover.
             JobKind::Move { .. } if self.compute.waits_for_failover(job) => {}
             JobKind::Move { to } | JobKind::Takeover { to, .. } => {
-                events.extend(job.has_switched().then(|| vps_moved_event(vps, &job.at)));
+                events.extend(job.has_switched().then(|| server_moved_event(server, &job.at)));
                 // While the target still has an older volume to remove, this job has created no
                 // volume there.
                 if self.compute.host_with_blocking_leftover(job).is_none() {
@@ -249,7 +249,7 @@ impl Rules<'_> {
                         }
                         false => LeftoverKind::Volume(job.epoch),
                     };
-                    leftovers.push(leftover_in(to, vps.id, job.remains_without_data().unwrap_or(remains)));
+                    leftovers.push(leftover_in(to, server.id, job.remains_without_data().unwrap_or(remains)));
                 }
             }
         }
@@ -322,11 +322,11 @@ impl Rules<'_> {
 
 /// The temporary snapshots and volumes of a job, which are removed when it ends.
 fn temporary_data_of(job: &Job) -> Vec<Leftover> {
-    let Some(vps) = job.reads() else { return Vec::new() };
+    let Some(server) = job.reads() else { return Vec::new() };
     match &job.work {
-        JobKind::Clone { .. } => vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.point()))],
+        JobKind::Clone { .. } => vec![leftover_in(&job.at, server, LeftoverKind::Snapshot(job.point()))],
         JobKind::Copy { .. } if job.repository.is_some() => {
-            vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.snapshot_point()))]
+            vec![leftover_in(&job.at, server, LeftoverKind::Snapshot(job.snapshot_point()))]
         }
         JobKind::Move { .. } if job.is_live() || job.keeps_volume() => Vec::new(),
         JobKind::Move { to } => {
@@ -334,7 +334,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
             let points = [job.point(), job.last_point()].into_iter().chain(second);
             points
                 .flat_map(|point| {
-                    [&job.at, to].map(|place| leftover_in(place, vps, LeftoverKind::Snapshot(point)))
+                    [&job.at, to].map(|place| leftover_in(place, server, LeftoverKind::Snapshot(point)))
                 })
                 .collect()
         }

@@ -5,13 +5,13 @@ use std::time::Duration;
 use log_format::event::{
     ComputeEvent, Event, Feature, JobDeadlineSet, JobKind, JobPlanned, Output, PoolRef, Privilege, Step,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::command::IdleWork;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, VpsState};
+use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::{check_range, checked_grace};
 
 /// How long work waits for a moment without a call, unless a person sets another time.
@@ -33,23 +33,23 @@ impl Job {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn when_idle(&self, id: VpsId, work: IdleWork, seconds: u32) -> Decided {
+    pub(in crate::decide::compute) fn when_idle(&self, id: ServerId, work: IdleWork, seconds: u32) -> Decided {
         check_range("deadline_seconds", seconds, 0, MAX_DEADLINE_SECONDS)?;
         let events = match work {
             IdleWork::Move(to) => {
-                let vps = self.vps(id, Privilege::VpsTakeover)?;
-                self.refuse_if_busy(vps, Job::is_move_awaiting_idle)?;
-                let former = vps.former_place.as_ref().map(|place| place.host);
+                let server = self.server(id, Privilege::ServerTakeover)?;
+                self.refuse_if_busy(server, Job::is_move_awaiting_idle)?;
+                let former = server.former_place.as_ref().map(|place| place.host);
                 match to.or(former) {
                     Some(to) if self.compute.has(Feature::CallsSpared) => {
-                        return self.move_sparing_calls(vps, to, seconds);
+                        return self.move_sparing_calls(server, to, seconds);
                     }
-                    Some(_) | None => self.move_vps(id, to)?,
+                    Some(_) | None => self.move_server(id, to)?,
                 }
             }
             IdleWork::Stop(grace) => self.start_stop_job(id, grace)?,
             IdleWork::Restart => {
-                self.refuse_if_busy(self.vps(id, Privilege::VpsOperate)?, Job::awaits_idle)?;
+                self.refuse_if_busy(self.server(id, Privilege::ServerOperate)?, Job::awaits_idle)?;
                 self.restart(id)?
             }
         };
@@ -59,27 +59,27 @@ impl Rules<'_> {
     /// Moves a server to a pool, and with `seconds` at a moment without a call.
     pub(in crate::decide::compute) fn move_to_pool(
         &self,
-        id: VpsId,
+        id: ServerId,
         to: &PoolRef,
         seconds: Option<u32>,
     ) -> Decided {
         check_range("deadline_seconds", seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
         if seconds.is_some() {
-            self.refuse_if_busy(self.vps(id, Privilege::VpsTakeover)?, Job::is_move_awaiting_idle)?;
+            self.refuse_if_busy(self.server(id, Privilege::ServerTakeover)?, Job::is_move_awaiting_idle)?;
         }
         let events = self.start_move_to_pool(id, to)?;
         Ok(if let Some(seconds) = seconds { self.with_wait_for_idle(events, seconds) } else { events })
     }
 
-    fn start_stop_job(&self, id: VpsId, grace: Option<u32>) -> Decided {
-        let vps = self.vps(id, Privilege::VpsOperate)?;
-        if self.compute.state_of(vps) != VpsState::Running {
+    fn start_stop_job(&self, id: ServerId, grace: Option<u32>) -> Decided {
+        let server = self.server(id, Privilege::ServerOperate)?;
+        if self.compute.state_of(server) != ServerPhase::Running {
             return self.set_power(id, false, grace);
         }
-        let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
-        self.refuse_if_busy(vps, |job| job.has_own_epoch() || job.awaits_idle())?;
-        self.require_active_host(vps.place.host)?;
-        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Stop { grace_seconds })
+        let grace_seconds = grace.map_or(Ok(server.profile.grace_seconds), checked_grace)?;
+        self.refuse_if_busy(server, |job| job.has_own_epoch() || job.awaits_idle())?;
+        self.require_active_host(server.place.host)?;
+        self.start(Some(server.subject()), server.place.clone(), JobKind::Stop { grace_seconds })
     }
 
     /// Lets the job that these events start wait before its stop, for so many seconds at most.
@@ -113,7 +113,7 @@ impl Rules<'_> {
         let is_overdue = job.awaits_idle() && job.deadline.is_some_and(|deadline| deadline <= self.now.log);
         #[cfg(bug = "idle_not_awaited")]
         let is_overdue = is_overdue || (job.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
-        let may_have_calls = job.vps().and_then(|id| self.compute.vps(id)).is_some_and(|vps| vps.is_on);
+        let may_have_calls = job.server().and_then(|id| self.compute.server(id)).is_some_and(|server| server.is_on);
         let output = if may_have_calls { Output::Overdue } else { Output::Done };
         job.step().filter(|_| is_overdue).map(|step| self.step_done_events(job, step, output))
     }

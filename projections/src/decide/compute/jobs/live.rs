@@ -16,12 +16,12 @@ use log_format::event::{
     ComputeEvent, Condition, EngineKind, Event, JobDeadlineSet, JobOutcome, JobPlanned, JobStepDone, Output,
     Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// The steps until the machine has arrived. `is_asked`: the move finds out whether phones reach it.
 fn first_steps(is_asked: bool) -> Vec<Step> {
@@ -66,47 +66,47 @@ impl Compute {
 
     /// A move to the host with a server's recovery points leaves one behind. A live move takes no
     /// snapshot, so it needs a base for that, which a server lacks after a change of its pool.
-    fn loses_point_if_live(&self, vps: &Vps, to: HostId) -> bool {
-        let mut here = self.points_of(vps.id).iter().filter(|point| point.place == vps.place);
-        !self.is_shared(&vps.place)
-            && self.replicas(vps).any(|point| point.place.host == to)
+    fn loses_point_if_live(&self, server: &Server, to: HostId) -> bool {
+        let mut here = self.points_of(server.id).iter().filter(|point| point.place == server.place);
+        !self.is_shared(&server.place)
+            && self.replicas(server).any(|point| point.place.host == to)
             && !here.any(|point| matches!(&point.purpose, SnapshotPurpose::Base(of) if of.host == to))
     }
 
     /// Whether a server moves live without being asked to. Where its address comes late or changes,
     /// the calls would end all the same.
-    fn suits_live_move(&self, vps: &Vps, to: HostId) -> bool {
-        let last_move = self.last_move_of(vps.id);
-        self.move_warnings(vps).is_empty()
-            && !self.loses_point_if_live(vps, to)
-            && !self.is_moved_by_hook(vps)
+    fn suits_live_move(&self, server: &Server, to: HostId) -> bool {
+        let last_move = self.last_move_of(server.id);
+        self.move_warnings(server).is_empty()
+            && !self.loses_point_if_live(server, to)
+            && !self.is_moved_by_hook(server)
             && !last_move
                 .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
     }
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn move_live(&self, id: VpsId, to: HostId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
+    pub(in crate::decide::compute) fn move_live(&self, id: ServerId, to: HostId) -> Decided {
+        let server = self.server(id, Privilege::ServerTakeover)?;
         let refuse = |why| {
             Refused::Conflict(
                 "cannot_move_live",
-                format!("{} {why}; move it without --live", vps.profile.name),
+                format!("{} {why}; move it without --live", server.profile.name),
             )
         };
-        if vps.profile.engine != EngineKind::Qemu {
+        if server.profile.engine != EngineKind::Qemu {
             return Err(refuse("is a container, which cannot move while it runs"));
         }
-        if !vps.is_on || !matches!(vps.condition.0, Condition::Running(_)) {
+        if !server.is_on || !matches!(server.condition.0, Condition::Running(_)) {
             return Err(refuse("does not run"));
         }
-        let mut events = self.move_vps(id, Some(to))?;
+        let mut events = self.move_server(id, Some(to))?;
         events.retain(
             |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::JobPlanned(_))),
         );
-        let is_asked = self.compute.is_asked_around_move(vps);
+        let is_asked = self.compute.is_asked_around_move(server);
         let mut steps = first_steps(is_asked);
-        steps.extend(last_steps(self.compute.is_shared(&vps.place), is_asked));
+        steps.extend(last_steps(self.compute.is_shared(&server.place), is_asked));
         events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
         Ok(events)
     }
@@ -114,15 +114,15 @@ impl Rules<'_> {
     /// Starts a move that is live if it can be, or else waits for a moment without a call.
     pub(in crate::decide::compute) fn move_sparing_calls(
         &self,
-        vps: &Vps,
+        server: &Server,
         to: HostId,
         seconds: u32,
     ) -> Decided {
-        match self.move_live(vps.id, to).ok().filter(|_| self.compute.suits_live_move(vps, to)) {
+        match self.move_live(server.id, to).ok().filter(|_| self.compute.suits_live_move(server, to)) {
             Some(events) => {
                 Ok([events, vec![JobDeadlineSet { job: self.new_job_id(), seconds }.into()]].concat())
             }
-            None => Ok(self.with_wait_for_idle(self.move_vps(vps.id, Some(to))?, seconds)),
+            None => Ok(self.with_wait_for_idle(self.move_server(server.id, Some(to))?, seconds)),
         }
     }
 
@@ -134,7 +134,7 @@ impl Rules<'_> {
                 |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);
             let steps = self
                 .compute
-                .current_steps(&job.work, &job.at, job.vps())
+                .current_steps(&job.work, &job.at, job.server())
                 .iter()
                 .flat_map(with_wait)
                 .collect();

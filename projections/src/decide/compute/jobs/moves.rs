@@ -9,7 +9,7 @@
 
 use log_format::event::{
     Event, FailoverMode, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Output, RecoveryPoint,
-    RecoveryPointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, VpsMoved,
+    RecoveryPointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, ServerMoved,
 };
 use log_format::ids::RecoveryPointId;
 
@@ -17,10 +17,10 @@ use super::reports::is_transient;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
-pub(in crate::decide::compute) fn vps_moved_event(vps: &Vps, to: &PoolRef) -> Event {
-    VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
+pub(in crate::decide::compute) fn server_moved_event(server: &Server, to: &PoolRef) -> Event {
+    ServerMoved { subject: server.subject(), to: to.clone(), mac_held_by: None }.into()
 }
 
 impl Job {
@@ -39,13 +39,13 @@ impl Compute {
     }
 
     /// Whether a move finds out that phones reach this server, before and after.
-    pub(super) fn is_asked_around_move(&self, vps: &Vps) -> bool {
-        self.knows_phones_way() && vps.is_on && self.required_check(vps).is_some()
+    pub(super) fn is_asked_around_move(&self, server: &Server) -> bool {
+        self.knows_phones_way() && server.is_on && self.required_check(server).is_some()
     }
 
     /// Whether a provider has to bring one of a server's addresses to its new host.
-    pub fn is_moved_by_hook(&self, vps: &Vps) -> bool {
-        self.networks_of(&vps.profile).any(|network| self.routing_of(network).on_move.is_some())
+    pub fn is_moved_by_hook(&self, server: &Server) -> bool {
+        self.networks_of(&server.profile).any(|network| self.routing_of(network).on_move.is_some())
     }
 
     /// Whether a move goes from one host's own pool to another's.
@@ -64,11 +64,11 @@ impl Compute {
             return None;
         }
         let to = job.work.target()?;
-        let vps = self.vps(job.vps()?).filter(|_| self.is_between_local_pools(job))?;
-        let there = self.points_of(vps.id).iter().filter(|point| point.place.host == to.host);
+        let server = self.server(job.server()?).filter(|_| self.is_between_local_pools(job))?;
+        let there = self.points_of(server.id).iter().filter(|point| point.place.host == to.host);
         let of_jobs = there.filter_map(|point| {
             let SnapshotPurpose::Replica(name) = &point.purpose else { return None };
-            Some((&point.purpose, self.plan(name)?.failover_of(vps) == FailoverMode::Automatic))
+            Some((&point.purpose, self.plan(name)?.failover_of(server) == FailoverMode::Automatic))
         });
         let (purpose, _) = of_jobs.max_by_key(|(_, is_automatic)| *is_automatic)?;
         (self.has(Feature::PointAfterMove) && !self.is_removed(job.at.host)).then_some(purpose)
@@ -78,29 +78,29 @@ impl Compute {
 impl Rules<'_> {
     /// The events that follow a completed step of a move that is not finished yet.
     pub(super) fn events_after_move_step(&self, job: &Job, done: Step) -> Vec<Event> {
-        let (JobKind::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
+        let (JobKind::Move { to }, Some(server)) = (&job.work, job.server().and_then(|id| self.compute.server(id)))
         else {
             return Vec::new();
         };
         if done == Step::SecondSend {
             // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
             let first =
-                [&job.at, to].map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point())));
+                [&job.at, to].map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(job.point())));
             return self.mark_for_removal(Some(job.id), first.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter(
             (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start) && job.has_switched())
-                .then(|| vps_moved_event(vps, to)),
+                .then(|| server_moved_event(server, to)),
         )
     }
 
     /// The reason to roll a move back although the step `done` succeeded, if there is one.
     pub(super) fn reason_to_undo_move(&self, job: &Job, done: Step) -> Option<Problem> {
-        let (vps, to) = (self.compute.vps(job.vps()?)?, self.host_name(job.work.target()?.host));
-        let (name, source) = (&vps.profile.name, self.host_name(job.at.host));
+        let (server, to) = (self.compute.server(job.server()?)?, self.host_name(job.work.target()?.host));
+        let (name, source) = (&server.profile.name, self.host_name(job.at.host));
         match (done, job.output_of(done)?, &job.cause) {
-            (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && vps.is_on => {
+            (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && server.is_on => {
                 let why = sent.fallback.as_deref().unwrap_or("the two pools have no snapshot in common");
                 let detail = format!(
                     "{to} took no incremental copy, so {name} would stand still for a full one. It runs on \
@@ -141,20 +141,20 @@ impl Rules<'_> {
     pub(super) fn complete_move(
         &self,
         job: &Job,
-        (vps, to): (&Vps, &PoolRef),
+        (server, to): (&Server, &PoolRef),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
-        leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
+        events.extend((!job.has_switched()).then(|| server_moved_event(server, to)));
+        leftovers.push(leftover_in(&job.at, server.id, self.remains_at_source(job)));
         if job.keeps_volume() {
             return;
         }
         // The former host keeps only the base snapshots that it shares with the new host.
         let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
-        let there = self.compute.points_of(vps.id).iter().filter(|point| point.place == job.at);
+        let there = self.compute.points_of(server.id).iter().filter(|point| point.place == job.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
-        for point in self.points_left_by_move(job, vps, to) {
+        for point in self.points_left_by_move(job, server, to) {
             leftovers.retain(|own| *own != snapshot(&point));
             events.push(RecoveryPointKept { point }.into());
         }
@@ -162,17 +162,17 @@ impl Rules<'_> {
 
     /// The recovery point that a move leaves on the former host, and its base on the new one. A live
     /// move takes no snapshot, so there the newest base becomes the recovery point.
-    fn points_left_by_move(&self, job: &Job, vps: &Vps, to: &PoolRef) -> Vec<RecoveryPoint> {
+    fn points_left_by_move(&self, job: &Job, server: &Server, to: &PoolRef) -> Vec<RecoveryPoint> {
         let Some(purpose) = self.compute.purpose_at_former_host(job).cloned() else { return Vec::new() };
-        let points = self.compute.points_of(vps.id);
+        let points = self.compute.points_of(server.id);
         let Some(taken) = job.result_of(Step::LastSnapshot) else {
             let is_base =
                 |point: &&RecoveryPoint| point.place == job.at && point.purpose == SnapshotPurpose::Base(to.clone());
             return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { purpose, ..base.clone() }));
         };
-        let stopped_at = self.compute.taken_over_by(vps.id).map_or(taken.at, |away| away.since);
-        let (id, taken_at, profile) = (job.last_point(), self.to_clock_time(stopped_at), vps.profile.clone());
-        let point = RecoveryPoint { vps: vps.id, id, place: job.at.clone(), purpose, taken_at, profile };
+        let stopped_at = self.compute.taken_over_by(server.id).map_or(taken.at, |away| away.since);
+        let (id, taken_at, profile) = (job.last_point(), self.to_clock_time(stopped_at), server.profile.clone());
+        let point = RecoveryPoint { server: server.id, id, place: job.at.clone(), purpose, taken_at, profile };
         let base =
             RecoveryPoint { place: to.clone(), purpose: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
         vec![point, base]

@@ -6,9 +6,9 @@ use std::time::Duration;
 use engine_protocol::VOLUME_IN_THE_WAY;
 use log_format::event::{
     Condition, Event, HostCapabilities, HostCapabilitiesReported, JobHandedOver, JobKind, JobOutcome, JobStepDone,
-    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, VpsObserved,
+    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, ServerObserved,
 };
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, HostId, ServerId};
 
 use crate::decide::compute::command::Report;
 use crate::decide::compute::copies::snapshots::failed_rollback;
@@ -27,7 +27,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
         match report {
             Report::Capabilities(capabilities, lease_seconds) => self.record_capabilities(capabilities, lease_seconds),
-            Report::Condition { vps, generation, condition } => self.record_condition(vps, generation, condition),
+            Report::Condition { server, generation, condition } => self.record_condition(server, generation, condition),
             Report::Step { job, step, failures, result } => {
                 let job =
                     self.compute.job(job).filter(|job| job.step() == Some(step) && job.failures == failures);
@@ -35,33 +35,33 @@ impl Rules<'_> {
             }
             Report::Cleared { leftover, is_kept } => self.record_leftover_removed(leftover, is_kept),
             Report::Bridges(seen) => Some(self.observe_bridges(seen)),
-            Report::Lost { vps, pool, points } => Some(self.record_lost_points(vps, &pool, &points)),
-            Report::Measured(vps, point, bytes) => self.record_point_size(vps, point, bytes),
+            Report::Lost { server, pool, points } => Some(self.record_lost_points(server, &pool, &points)),
+            Report::Measured(server, point, bytes) => self.record_point_size(server, point, bytes),
             Report::Capacity(capacity) => Some(self.record_capacity(capacity)),
             Report::Filtered(reports) => Some(self.record_filtered(reports)),
-            Report::SipAnswered(vps, port) => self.record_sip_answer(vps, port),
-            Report::Silent(vps, since) => self.restart_silent_server(vps, since),
+            Report::SipAnswered(server, port) => self.record_sip_answer(server, port),
+            Report::Silent(server, since) => self.restart_silent_server(server, since),
             Report::LeasePolicy(replaced, policy) => self.set_lease_policy(replaced, policy),
             Report::Waive(servers) => Some(self.waive_leases(&servers)),
             Report::Leased(servers) => Some(self.end_waivers(&servers)),
             Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
-            Report::FailOver(vps) => self.fail_over(vps),
+            Report::FailOver(server) => self.fail_over(server),
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
             Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
             Report::Encryption(seen) => self.record_encryption(seen),
-            Report::CallBaseline(vps, baseline) => self.record_baseline(vps, *baseline),
-            Report::TestCall { vps, occasion, job, call } => self.record_test_call(vps, occasion, job, call),
-            Report::Fraud(vps) => self.stop_fraud(vps),
-            Report::Dialling(vps, dialling) => self.record_dialling(vps, *dialling),
-            Report::TollStop(vps, stop) => self.stop_burst(vps, *stop),
+            Report::CallBaseline(server, baseline) => self.record_baseline(server, *baseline),
+            Report::TestCall { server, occasion, job, call } => self.record_test_call(server, occasion, job, call),
+            Report::Fraud(server) => self.stop_fraud(server),
+            Report::Dialling(server, dialling) => self.record_dialling(server, *dialling),
+            Report::TollStop(server, stop) => self.stop_burst(server, *stop),
             Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
-            Report::Serves(vps, report) => self.record_service(vps, report),
+            Report::Serves(server, report) => self.record_service(server, report),
             Report::Mounted(dataset, is_remote) => self.record_mount(dataset, is_remote),
             Report::PublicAddresses(addresses, in_use) => self.record_public_addresses(addresses, in_use),
             Report::Usage(report) => self.record_usage(report),
-            Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
+            Report::VolumeSize(server, bytes) => self.record_volume_size(server, bytes),
             Report::FirstDefaults => self.set_first_defaults(),
             Report::EarlierChoices(made) => self.record_earlier_choices(&made),
             Report::Routines(results) => self.record_routines(results),
@@ -104,19 +104,19 @@ impl Rules<'_> {
         is_new.then(|| vec![HostCapabilitiesReported { host, capabilities, lease_seconds }.into()])
     }
 
-    fn record_condition(&self, id: VpsId, generation: u64, condition: Condition) -> Option<Vec<Event>> {
-        let vps = self
+    fn record_condition(&self, id: ServerId, generation: u64, condition: Condition) -> Option<Vec<Event>> {
+        let server = self
             .compute
-            .vps(id)
-            .filter(|vps| vps.place.host == self.command.origin.host && vps.generation == generation)?;
-        let is_same = match (&vps.condition.0, &condition) {
+            .server(id)
+            .filter(|server| server.place.host == self.command.origin.host && server.generation == generation)?;
+        let is_same = match (&server.condition.0, &condition) {
             // Compare only the codes: the text may differ at every attempt, and each new log entry
             // would trigger another attempt.
             (Condition::Failed(known), Condition::Failed(found)) => known.code == found.code,
             (known, found) => known == found,
         };
-        let is_news = !vps.is_reconciled || !is_same;
-        is_news.then(|| vec![VpsObserved { subject: vps.subject(), condition }.into()])
+        let is_news = !server.is_reconciled || !is_same;
+        is_news.then(|| vec![ServerObserved { subject: server.subject(), condition }.into()])
     }
 
     fn record_step_result(
@@ -191,14 +191,14 @@ impl Rules<'_> {
         // The target refuses the epoch of a wipe from then on, and the job needs its own.
         let earlier = Epoch::new(job.epoch.get().saturating_sub(1));
         let failed = JobStepFailed { job: job.id, step, problem };
-        Some([vec![failed.into()], self.set_aside(to, job.vps()?, earlier)].concat())
+        Some([vec![failed.into()], self.set_aside(to, job.server()?, earlier)].concat())
     }
 
     /// Cancels the copy of a server that a site has turned out to run, a failover whose source or
     /// uplink is back, a full copy whose former target is back, a tidying for which a restore
     /// waits, and an update's wait for a server that was switched off.
     fn cancel_needless_job(&self, job: &Job) -> Option<Vec<Event>> {
-        ((job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
+        ((job.run().is_some() && self.compute.has_outdated_volume(job.server()?))
             || self.compute.is_source_back(job)
             || self.compute.is_uplink_back(job)
             || self.compute.is_needless_copy(job) == Some(true)
@@ -337,7 +337,7 @@ impl Rules<'_> {
         // later epoch, they would refuse that removal.
         let is_clean = |host| {
             let mut left = self.compute.leftovers.keys();
-            !left.any(|leftover| (Some(leftover.vps), leftover.place.host) == (job.vps(), host))
+            !left.any(|leftover| (Some(leftover.server), leftover.place.host) == (job.server(), host))
         };
         if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
             && let Some(to) =
@@ -345,7 +345,7 @@ impl Rules<'_> {
             && !self.compute.is_shared(&to)
         {
             let volume =
-                Leftover { place: job.at.clone(), vps: job.vps()?, remains: LeftoverKind::Volume(job.epoch) };
+                Leftover { place: job.at.clone(), server: job.server()?, remains: LeftoverKind::Volume(job.epoch) };
             return Some(
                 [
                     vec![JobHandedOver { job: job.id, to }.into()],

@@ -5,7 +5,7 @@
 //! step.
 
 use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, SnapshotPurpose, Step};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -13,7 +13,7 @@ use crate::decide::compute::state::job::default_steps;
 
 impl Compute {
     /// The steps of a job that starts now. A step occurs once in a job.
-    pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef, vps: Option<VpsId>) -> Vec<Step> {
+    pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef, server: Option<ServerId>) -> Vec<Step> {
         use JobKind::{Clone, Create, RestoreTest, Import, Move, Restore, Takeover};
         let (to, mut steps) = (work.target().unwrap_or(at), local_steps(work, at).to_vec());
         if matches!(work, Move { .. }) && self.is_same_shared_pool(at, to) {
@@ -31,7 +31,7 @@ impl Compute {
         }
         if matches!(work, Move { .. })
             && at.host != to.host
-            && vps.and_then(|id| self.vps(id)).is_some_and(|vps| self.is_asked_around_move(vps))
+            && server.and_then(|id| self.server(id)).is_some_and(|server| self.is_asked_around_move(server))
             && let Some(stop) = steps.iter().position(|step| *step == Step::Stop)
         {
             steps.insert(stop, Step::CheckService);

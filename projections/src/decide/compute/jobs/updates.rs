@@ -14,7 +14,7 @@ use log_format::event::{
     JobDeadlineSet, JobKind, JobOutcome, JobPlanned, Output, RecoveryPoint, Privilege, Problem, ProblemCode,
     SnapshotPurpose, Step, BatchItem, BatchItemState, UpdateCommand, UpdateDefined,
 };
-use log_format::ids::{SecretId, VpsId};
+use log_format::ids::{SecretId, ServerId};
 use log_format::time::Timestamp;
 
 use super::batches::{MAX_ITEMS, end_of};
@@ -23,7 +23,7 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::guests::check_access;
 use crate::decide::compute::state::batches::Batch;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 use crate::decide::compute::values::check_range;
 use crate::decide::{Caller, Command, Refused, Rights};
 
@@ -88,19 +88,19 @@ impl Compute {
     }
 
     /// The job that has updated a server in a batch, or has tried to.
-    pub fn update_in(&self, batch: &Batch, vps: VpsId) -> Option<&Job> {
-        self.job(*batch.updated_by.get(&vps)?)
+    pub fn update_in(&self, batch: &Batch, server: ServerId) -> Option<&Job> {
+        self.job(*batch.updated_by.get(&server)?)
     }
 
     /// The snapshot that an update has taken, while it is kept.
     pub fn snapshot_before(&self, job: &Job) -> Option<&RecoveryPoint> {
         let is_labelled = |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Labelled(_));
-        self.points_of(job.vps()?).iter().filter(is_labelled).find(|point| point.id == job.point())
+        self.points_of(job.server()?).iter().filter(is_labelled).find(|point| point.id == job.point())
     }
 
     /// Whether a server may be half updated. No copy is made of it then, so that a failover starts
     /// the data from before.
-    pub(in crate::decide::compute) fn is_in_update(&self, id: VpsId) -> bool {
+    pub(in crate::decide::compute) fn is_in_update(&self, id: ServerId) -> bool {
         let has_item = |batch: &&Batch| {
             batch.items.get(&id).is_some_and(|item| matches!(item.state, BatchItemState::Running(_)))
         };
@@ -112,7 +112,7 @@ impl Compute {
     pub(super) fn awaits_stopped_server(&self, job: &Job) -> bool {
         job.step() == Some(Step::AwaitService)
             && !job.has_switched()
-            && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !vps.is_on)
+            && job.server().and_then(|id| self.server(id)).is_some_and(|server| !server.is_on)
     }
 
     /// When the cluster removes a snapshot by itself.
@@ -126,7 +126,7 @@ impl Compute {
         &self,
         now: Timestamp,
     ) -> impl Iterator<Item = &RecoveryPoint> {
-        let all = self.servers().flat_map(|vps| self.points_of(vps.id));
+        let all = self.servers().flat_map(|server| self.points_of(server.id));
         all.filter(move |point| self.expiry_of(point).is_some_and(|at| at <= now))
     }
 
@@ -141,15 +141,15 @@ impl Compute {
 
 /// Whether an ended update leaves its server in a state that no check has passed. A person who
 /// cancels the wait after a command keeps the server as it is.
-fn needs_rollback(job: &Job, vps: &Vps) -> bool {
+fn needs_rollback(job: &Job, server: &Server) -> bool {
     job.may_have_updated()
         && match job.end.as_ref().map(|(_, ending)| ending) {
             None | Some(JobOutcome::Completed) => false,
             Some(JobOutcome::Failed(_)) => !job.has_done_no_harm(),
             Some(JobOutcome::Cancelled(by)) => {
                 (job.command_run().is_none() && job.cause.is_none())
-                    || (*by == Actor::System && vps.is_on)
-                    || vps.place != job.at
+                    || (*by == Actor::System && server.is_on)
+                    || server.place != job.at
             }
         }
 }
@@ -186,37 +186,37 @@ impl Rules<'_> {
         &self,
         command: UpdateCommand,
         idle_seconds: u32,
-        servers: Vec<VpsId>,
+        servers: Vec<ServerId>,
     ) -> Decided {
         check_range("at_once", command.at_once.into(), 1, MAX_AT_ONCE.into())?;
         check_range("timeout_seconds", command.timeout_seconds, 1, MAX_TIMEOUT_SECONDS)?;
         let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(idle_seconds) };
         let mut events = self.order_batch(work, servers)?;
-        self.rights.require(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::ServerEdit)?;
         check_access(&access_of(&command))?;
         events.push(UpdateDefined { batch: self.new_batch_id(), command }.into());
         Ok(events)
     }
 
-    pub(super) fn begin_update(&self, id: VpsId, batch: &Batch) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
+    pub(super) fn begin_update(&self, id: ServerId, batch: &Batch) -> Decided {
+        let server = self.server(id, Privilege::ServerEdit)?;
         let Some(command) = &batch.update else { return Ok(Vec::new()) };
         let mut events = self.enter(id, access_of(command))?;
-        self.refuse_if_busy(vps, |job| job.run().is_none())?;
-        let is_off = self.compute.state_of(vps) != VpsState::Running;
+        self.refuse_if_busy(server, |job| job.run().is_none())?;
+        let is_off = self.compute.state_of(server) != ServerPhase::Running;
         if is_off || self.compute.is_in_update(id) {
             let why = if is_off { "does not run" } else { "is in another update" };
             return Err(Refused::Conflict(
                 "vps_busy",
-                format!("{} {why}, and was left as it is", vps.profile.name),
+                format!("{} {why}, and was left as it is", server.profile.name),
             ));
         }
-        self.require_active_host(vps.place.host)?;
-        self.require_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
-        self.require_quota_for_snapshot(vps)?;
-        let label = self.label_for_replaced_data(vps, "before-update-")?;
+        self.require_active_host(server.place.host)?;
+        self.require_room_for_snapshot(server, MAX_SNAPSHOTS)?;
+        self.require_quota_for_snapshot(server)?;
+        let label = self.label_for_replaced_data(server, "before-update-")?;
         let work = JobKind::Update { batch: batch.order.batch, label };
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
         let seconds = batch.order.work.idle_seconds.unwrap_or(0);
         events.push(JobDeadlineSet { job: self.new_job_id(), seconds }.into());
         Ok(events)
@@ -224,28 +224,28 @@ impl Rules<'_> {
 
     /// Why an update ends after a wait. It cuts no call, so a deadline leaves its server out.
     pub(super) fn reason_to_end_update(&self, job: &Job, step: Step) -> Option<Problem> {
-        let vps = job
-            .vps()
+        let server = job
+            .server()
             .filter(|_| matches!(job.work, JobKind::Update { .. }))
-            .and_then(|id| self.compute.vps(id))?;
+            .and_then(|id| self.compute.server(id))?;
         if step == Step::AwaitRollback {
             return job.cause.clone();
         }
         if job.has_done_no_harm() {
             let failure = failure_of(job.command_run()?)?;
-            let name = &vps.profile.name;
+            let name = &server.profile.name;
             let detail = format!("{failure}; it has changed nothing, so {name} runs on as it was");
             return Some(Problem::new(ProblemCode::EngineFailed, detail));
         }
         let output =
             job.output_of(step).filter(|_| matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain))?;
-        let is_off = self.compute.state_of(vps) != VpsState::Running;
+        let is_off = self.compute.state_of(server) != ServerPhase::Running;
         let why = if *output == Output::Overdue {
             "had calls until the deadline"
         } else {
             is_off.then_some("does not run")?
         };
-        Some(Problem::new(ProblemCode::Invalid, format!("{} {why}, and was left as it is", vps.profile.name)))
+        Some(Problem::new(ProblemCode::Invalid, format!("{} {why}, and was left as it is", server.profile.name)))
     }
 
     pub(super) fn after_failed_command(&self, job: &Job, step: Step) -> Option<Vec<Event>> {
@@ -283,7 +283,7 @@ impl Rules<'_> {
             let is_given_up = job.end.as_ref().is_some_and(|(_, end)| *end != JobOutcome::Completed);
             job.may_have_updated() && (job.cause.is_some() || is_given_up || job.has_changed_nothing())
         };
-        let mut jobs = batch.running().filter_map(|item| self.compute.update_in(batch, item.vps));
+        let mut jobs = batch.running().filter_map(|item| self.compute.update_in(batch, item.server));
         if !batch.is_cancelled && jobs.any(has_failed) {
             return Some(vec![BatchCancelled { batch: id }.into()]);
         }
@@ -302,30 +302,30 @@ impl Rules<'_> {
 
     /// `None` while the turn has to wait.
     fn follow_up_of(&self, batch: &Batch, item: &BatchItem) -> Option<UpdateFollowUp> {
-        let Some((job, vps)) = self.compute.update_in(batch, item.vps).zip(self.compute.vps(item.vps)) else {
+        let Some((job, server)) = self.compute.update_in(batch, item.server).zip(self.compute.server(item.server)) else {
             return Some(UpdateFollowUp::End(BatchItemState::Cancelled));
         };
-        let (name, state) = (&vps.profile.name, end_of(job)?);
+        let (name, state) = (&server.profile.name, end_of(job)?);
         if let Some(rollback) = item.job.filter(|id| *id != job.id).and_then(|id| self.compute.job(id)) {
-            return self.end_of_rollback(rollback, vps).map(|follow_up| UpdateFollowUp::End(failed(job, &follow_up)));
+            return self.end_of_rollback(rollback, server).map(|follow_up| UpdateFollowUp::End(failed(job, &follow_up)));
         }
-        let is_needed = needs_rollback(job, vps);
+        let is_needed = needs_rollback(job, server);
         #[cfg(bug = "failed_update_stays")]
         let is_needed = is_needed && !log_format::planted::is_on("failed_update_stays");
         if !is_needed {
             return Some(UpdateFollowUp::End(state));
         }
         // A takeover may be on its way, or the host may come back.
-        self.refuse_if_busy(vps, |job| job.run().is_none()).ok()?;
-        self.require_active_host(vps.place.host).ok()?;
+        self.refuse_if_busy(server, |job| job.run().is_none()).ok()?;
+        self.require_active_host(server.place.host).ok()?;
         let follow_up = match self.compute.snapshot_before(job) {
-            Some(point) if point.place == vps.place || self.compute.is_shared(&vps.place) => {
+            Some(point) if point.place == server.place || self.compute.is_shared(&server.place) => {
                 match self.roll_back(point.id) {
                     Ok(events) => return Some(UpdateFollowUp::Rollback(events)),
                     Err(why) => format!("{name} could not be rolled back: {why}"),
                 }
             }
-            _ if vps.place != job.at => {
+            _ if server.place != job.at => {
                 format!("{name} has been taken over, with a copy from before the update")
             }
             Some(_) | None => format!("{name} could not be rolled back, since its snapshot is gone"),
@@ -334,14 +334,14 @@ impl Rules<'_> {
     }
 
     /// What has become of a server that was to be rolled back; `None` while that lasts.
-    fn end_of_rollback(&self, rollback: &Job, vps: &Vps) -> Option<String> {
-        let (name, kept) = (&vps.profile.name, rollback.label().unwrap_or_default());
+    fn end_of_rollback(&self, rollback: &Job, server: &Server) -> Option<String> {
+        let (name, kept) = (&server.profile.name, rollback.label().unwrap_or_default());
         let ended = end_of(rollback)?;
         Some(if let BatchItemState::Failed(why) = ended {
             format!("{name} could not be rolled back: {why}")
         } else if ended != BatchItemState::Done {
             format!("the rollback of {name} was cancelled")
-        } else if let BatchItemState::Failed(why) = self.end_of_power(vps.id, vps.is_on)? {
+        } else if let BatchItemState::Failed(why) = self.end_of_power(server.id, server.is_on)? {
             format!("{name} was rolled back, but does not start: {why}")
         } else {
             format!("{name} was rolled back, and the snapshot {kept} keeps its newer data")
@@ -351,7 +351,7 @@ impl Rules<'_> {
     pub(super) fn remove_expired_snapshot(&self) -> Option<Vec<Event>> {
         self.compute.expired_snapshots(self.now.clock).find_map(|point| {
             let SnapshotPurpose::Labelled(label) = &point.purpose else { return None };
-            (!self.compute.is_in_update(point.vps)).then(|| self.remove_snapshot(point.vps, label).ok())?
+            (!self.compute.is_in_update(point.server)).then(|| self.remove_snapshot(point.server, label).ok())?
         })
     }
 }

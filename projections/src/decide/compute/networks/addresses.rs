@@ -3,51 +3,51 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, Trunks, VpsChanged, VpsNetwork, VpsOption,
-    VpsSpec,
+    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, Trunks, ServerChanged, ServerNetwork, ServerOption,
+    ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::Server;
 use crate::decide::{Refused, SYSTEM};
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn add_address(&self, id: VpsId, request: NicRequest) -> Decided {
-        let vps = self.vps_free_for_address_change(id)?;
-        let primary = vps.profile.addresses().next().map(|own| own.network.as_str());
-        let network = self.usable_network(vps, &request, primary)?;
+    pub(in crate::decide::compute) fn add_address(&self, id: ServerId, request: NicRequest) -> Decided {
+        let server = self.server_free_for_address_change(id)?;
+        let primary = server.profile.addresses().next().map(|own| own.network.as_str());
+        let network = self.usable_network(server, &request, primary)?;
         self.check_choice(network, &request)?;
-        let mut after = vps.profile.clone();
+        let mut after = server.profile.clone();
         self.give_address(&mut after, network, &request, 0)?;
-        if vps.profile.nics.is_empty() && self.compute.has_twin(vps.id, Some(vps.id)) {
-            after.set(VpsOption::Trunks(Trunks::Off));
+        if server.profile.nics.is_empty() && self.compute.has_twin(server.id, Some(server.id)) {
+            after.set(ServerOption::Trunks(Trunks::Off));
         }
-        Ok(self.address_change_events(vps, after))
+        Ok(self.address_change_events(server, after))
     }
 
-    pub(in crate::decide::compute) fn remove_address(&self, id: VpsId, address: IpAddr) -> Decided {
-        let vps = self.vps_free_for_address_change(id)?;
-        network_of(vps, address)?;
-        Ok(self.address_change_events(vps, spec_without_address(&vps.profile, address)))
+    pub(in crate::decide::compute) fn remove_address(&self, id: ServerId, address: IpAddr) -> Decided {
+        let server = self.server_free_for_address_change(id)?;
+        network_of(server, address)?;
+        Ok(self.address_change_events(server, spec_without_address(&server.profile, address)))
     }
 
     /// Replaces an address on the same card if possible, so that the card keeps its name and its
     /// MAC address, to which licences in the guest may be bound.
     pub(in crate::decide::compute) fn change_address(
         &self,
-        id: VpsId,
+        id: ServerId,
         old: IpAddr,
         request: NicRequest,
     ) -> Decided {
-        let vps = self.vps_free_for_address_change(id)?;
-        let network = self.usable_network(vps, &request, Some(network_of(vps, old)?))?;
+        let server = self.server_free_for_address_change(id)?;
+        let network = self.usable_network(server, &request, Some(network_of(server, old)?))?;
         if request.address == Some(old) && network.range.contains(&old) {
             return Ok(Vec::new());
         }
         self.check_choice(network, &request)?;
-        let mut after = vps.profile.clone();
+        let mut after = server.profile.clone();
         // A customer may have chosen the card's MAC address, and must not bring it to a shared link.
         let may_bring_card = self.owns_link(network);
         let on_bridge =
@@ -58,46 +58,46 @@ impl<'a> Rules<'a> {
             card.addresses.iter_mut().find(|own| own.address == old && may_stay)
         });
         if let Some(own) = stays {
-            *own = self.choose_address(&vps.profile, network, request.address)?;
+            *own = self.choose_address(&server.profile, network, request.address)?;
         } else {
             after = spec_without_address(&after, old);
             self.give_address(&mut after, network, &request, 0)?;
         }
-        Ok(self.address_change_events(vps, after))
+        Ok(self.address_change_events(server, after))
     }
 
     /// Finds a server whose addresses may be changed. It is refused while a job creates, moves or
     /// deletes it, since a job checks its target against the addresses only at its start.
-    fn vps_free_for_address_change(&self, id: VpsId) -> Result<&'a Vps, Refused> {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
-        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.changes_host()).map(|()| vps)
+    fn server_free_for_address_change(&self, id: ServerId) -> Result<&'a Server, Refused> {
+        let server = self.server(id, Privilege::ServerEdit)?;
+        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.changes_host()).map(|()| server)
     }
 
     /// The network in which a request wants an address, if the server's host has its bridge. A
     /// server may always get more addresses in a network that it already uses.
     fn usable_network(
         &self,
-        vps: &Vps,
+        server: &Server,
         request: &NicRequest,
         usual: Option<&str>,
-    ) -> Result<&VpsNetwork, Refused> {
-        let is_meant = |network: &&VpsNetwork| match (&request.network, request.address) {
+    ) -> Result<&ServerNetwork, Refused> {
+        let is_meant = |network: &&ServerNetwork| match (&request.network, request.address) {
             (Some(name), _) => name.eq_ignore_ascii_case(&network.name),
             (None, address) => address.is_some_and(|address| network.range.contains(&address)),
         };
-        let own = self.compute.networks_of(&vps.profile).find(is_meant).map(|network| network.name.as_str());
-        let network = self.network_for(request, &vps.profile.partition, own.or(usual))?;
+        let own = self.compute.networks_of(&server.profile).find(is_meant).map(|network| network.name.as_str());
+        let network = self.network_for(request, &server.profile.partition, own.or(usual))?;
         let network = network.ok_or_else(|| {
             Refused::invalid("network", "", "is missing; add one with `palisade network add`")
         })?;
-        self.require_bridge(network, vps.place.host).map(|()| network)
+        self.require_bridge(network, server.place.host).map(|()| network)
     }
 
-    fn address_change_events(&self, vps: &Vps, after: VpsSpec) -> Vec<Event> {
-        let before = vps.profile.clone();
+    fn address_change_events(&self, server: &Server, after: ServerSpec) -> Vec<Event> {
+        let before = server.profile.clone();
         let named = name_endpoints(&after, after.addresses_beyond(&before));
         let unnamed = self.unname_endpoints(before.addresses_beyond(&after));
-        [vec![VpsChanged { vps: vps.id, after, before, is_live: false }.into()], named, unnamed].concat()
+        [vec![ServerChanged { server: server.id, after, before, is_live: false }.into()], named, unnamed].concat()
     }
 
     pub(in crate::decide::compute) fn unname_endpoints(
@@ -109,15 +109,15 @@ impl<'a> Rules<'a> {
     }
 }
 
-fn network_of(vps: &Vps, address: IpAddr) -> Result<&str, Refused> {
-    let own = vps.profile.addresses().find(|own| own.address == address);
-    let name = &vps.profile.name;
+fn network_of(server: &Server, address: IpAddr) -> Result<&str, Refused> {
+    let own = server.profile.addresses().find(|own| own.address == address);
+    let name = &server.profile.name;
     let advice = || format!("is no address of {name}; `palisade server show {name}` lists them");
     own.map(|own| own.network.as_str())
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }
 
-fn spec_without_address(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
+fn spec_without_address(spec: &ServerSpec, address: IpAddr) -> ServerSpec {
     let mut spec = spec.clone();
     spec.nics.iter_mut().for_each(|card| card.addresses.retain(|own| own.address != address));
     spec.nics.retain(|card| !card.addresses.is_empty());
@@ -125,11 +125,11 @@ fn spec_without_address(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
 }
 
 /// The events that give each address of a server the server's name, so that attacks show it.
-pub(in crate::decide::compute) fn name_all_endpoints(spec: &VpsSpec) -> Vec<Event> {
+pub(in crate::decide::compute) fn name_all_endpoints(spec: &ServerSpec) -> Vec<Event> {
     name_endpoints(spec, spec.addresses().map(|own| own.address))
 }
 
-fn name_endpoints(spec: &VpsSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
+fn name_endpoints(spec: &ServerSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
     let customer = if spec.partition == SYSTEM { "" } else { &spec.partition };
     let named = |address: IpAddr| {
         let [name, customer] = [&spec.name, customer].map(|text| Text::new(text.as_bytes()));

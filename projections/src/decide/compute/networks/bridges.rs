@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{BridgeObserved, BridgeState, Event, HostRole, NetworkClassified, VpsNetwork};
+use log_format::event::{BridgeObserved, BridgeState, Event, HostRole, NetworkClassified, ServerNetwork};
 use log_format::ids::HostId;
 
 use crate::decide::Member;
@@ -20,24 +20,24 @@ impl Compute {
 
     /// Whether a network is cluster-internal, so hosts create its bridge; `None`: not all hosts
     /// have reported on it.
-    pub fn is_own(&self, network: &VpsNetwork) -> Option<bool> {
+    pub fn is_own(&self, network: &ServerNetwork) -> Option<bool> {
         self.bridges_of(network)?.is_own
     }
 
     /// Whether hosts must wait for a network's bridge instead of creating it.
-    pub fn awaits_bridge(&self, network: &VpsNetwork) -> bool {
+    pub fn awaits_bridge(&self, network: &ServerNetwork) -> bool {
         self.is_own(network) != Some(true)
     }
 
     /// What a host last reported of a network's bridge.
-    pub fn bridge_state(&self, network: &VpsNetwork, host: HostId) -> Option<BridgeState> {
+    pub fn bridge_state(&self, network: &ServerNetwork, host: HostId) -> Option<BridgeState> {
         self.bridges_of(network)?.states.get(&host).copied()
     }
 
     /// Why a host cannot connect a server to a network. The text continues a sentence that begins
     /// with the host's name.
-    pub fn bridge_trouble(&self, network: &VpsNetwork, host: HostId) -> Option<String> {
-        let VpsNetwork { name, bridge, range, .. } = network;
+    pub fn bridge_trouble(&self, network: &ServerNetwork, host: HostId) -> Option<String> {
+        let ServerNetwork { name, bridge, range, .. } = network;
         let is_routed = || self.routing_of(network).is_routed;
         match (self.bridge_state(network, host)?, self.is_own(network)) {
             (BridgeState::RangeReached, _) if is_routed() => None,
@@ -69,7 +69,7 @@ impl Compute {
         self.hosts.keys().copied().filter(lacks)
     }
 
-    fn bridges_of(&self, network: &VpsNetwork) -> Option<&Bridges> {
+    fn bridges_of(&self, network: &ServerNetwork) -> Option<&Bridges> {
         self.bridges.get(&network.name.to_ascii_lowercase())
     }
 
@@ -83,7 +83,7 @@ impl Rules<'_> {
     /// classified, so a network also gets classified after a host that never reported is removed.
     pub(in crate::decide::compute) fn observe_bridges(
         &self,
-        seen: Vec<(VpsNetwork, BridgeState)>,
+        seen: Vec<(ServerNetwork, BridgeState)>,
     ) -> Vec<Event> {
         let (host, mut events) = (self.command.origin.host, Vec::new());
         for (network, state) in seen.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
@@ -105,7 +105,7 @@ impl Rules<'_> {
 
     /// Whether a network is cluster-internal; `None`: a host that could disprove that has not
     /// reported yet.
-    fn classify(&self, network: &VpsNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
+    fn classify(&self, network: &ServerNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
         let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
         let has_vlan = self.compute.policy_of(network).vlan.is_some();
         if has_vlan
@@ -117,7 +117,7 @@ impl Rules<'_> {
         }
         // An inactive host may have a bridge that the administrator named, but hardly one with the
         // default name `pal-…`, so only a named bridge makes us wait for inactive hosts.
-        let is_named = network.bridge != VpsNetwork::default_bridge(&network.name);
+        let is_named = network.bridge != ServerNetwork::default_bridge(&network.name);
         let is_awaited = |member: &Member| {
             member.role == HostRole::VoterCapable
                 && (member.is_active || (is_named && self.compute.host(member.host).is_some()))

@@ -2,11 +2,11 @@
 //! may still run with. No other server gets one, unless the provider shares it.
 
 use ipnet::IpNet;
-use log_format::event::{AllowedAddress, AllowedAddresses, Condition, VpsOption, VpsSpec};
+use log_format::event::{AllowedAddress, AllowedAddresses, Condition, ServerOption, ServerSpec};
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// The most addresses that a server keeps after they were taken from it.
 const MAX_FORMER_ADDRESSES: usize = 256;
@@ -20,15 +20,15 @@ fn overlap(one: AllowedAddress, other: AllowedAddress) -> bool {
     }
 }
 
-fn ip_addresses(spec: &VpsSpec) -> impl Iterator<Item = AllowedAddress> {
+fn ip_addresses(spec: &ServerSpec) -> impl Iterator<Item = AllowedAddress> {
     spec.addresses().map(|own| AllowedAddress::Range(own.address.into()))
 }
 
-impl Vps {
+impl Server {
     /// Call it before the server gets these settings. It keeps what they lack until its host has
     /// applied them.
-    pub(in crate::decide::compute) fn follow_addresses(&mut self, after: &VpsSpec) {
-        let all = |spec: &VpsSpec| {
+    pub(in crate::decide::compute) fn follow_addresses(&mut self, after: &ServerSpec) {
+        let all = |spec: &ServerSpec| {
             Vec::from_iter(ip_addresses(spec).chain(spec.allowed_addresses().iter().copied()))
         };
         let (kept, former) = (all(after), &mut self.former_addresses);
@@ -45,9 +45,9 @@ impl Compute {
     /// a whole network is left out: it lets a router forward, and is nobody's address.
     pub(in crate::decide::compute) fn further_addresses<'a>(
         &'a self,
-        vps: &'a Vps,
+        server: &'a Server,
     ) -> impl Iterator<Item = AllowedAddress> {
-        let all = vps.profile.allowed_addresses().iter().chain(&vps.former_addresses).copied();
+        let all = server.profile.allowed_addresses().iter().chain(&server.former_addresses).copied();
         #[cfg(bug = "allowed_address_given_away")]
         let all = all.filter(|_| !log_format::planted::is_on("allowed_address_given_away"));
         all.filter(|address| !self.covers_a_network(*address))
@@ -59,30 +59,30 @@ impl Compute {
 
     /// The further addresses of all servers within a network's range.
     pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
-        let all = self.servers().flat_map(|vps| self.further_addresses(vps));
+        let all = self.servers().flat_map(|server| self.further_addresses(server));
         let ranges =
             all.filter_map(|own| if let AllowedAddress::Range(range) = own { Some(range) } else { None });
         IpNet::aggregate(&ranges.filter(|range| network.contains(range)).collect())
     }
 
     /// A server that holds an address or a part of a range, apart from the one with this name.
-    pub(super) fn other_holder(&self, address: AllowedAddress, name: &str) -> Option<&Vps> {
-        let mut others = self.servers().filter(|vps| vps.profile.name != name);
-        let holder = others.find(|vps| {
-            let macs = vps.profile.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
-            ip_addresses(&vps.profile)
+    pub(super) fn other_holder(&self, address: AllowedAddress, name: &str) -> Option<&Server> {
+        let mut others = self.servers().filter(|server| server.profile.name != name);
+        let holder = others.find(|server| {
+            let macs = server.profile.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
+            ip_addresses(&server.profile)
                 .chain(macs)
-                .chain(self.further_addresses(vps))
+                .chain(self.further_addresses(server))
                 .any(|own| overlap(own, address))
         });
         holder.filter(|_| !self.covers_a_network(address))
     }
 
     /// Takes the allowed addresses that another server holds from the settings of a copy.
-    pub(in crate::decide::compute) fn drop_held_addresses(&self, spec: &mut VpsSpec) {
+    pub(in crate::decide::compute) fn drop_held_addresses(&self, spec: &mut ServerSpec) {
         let mut allowed = spec.allowed_addresses().to_vec();
         allowed.retain(|address| self.other_holder(*address, &spec.name).is_none());
-        spec.set(VpsOption::AllowedAddresses(AllowedAddresses(allowed)));
+        spec.set(ServerOption::AllowedAddresses(AllowedAddresses(allowed)));
     }
 }
 
@@ -91,8 +91,8 @@ impl Rules<'_> {
     /// has the server's settings until now, unless it is new.
     pub(in crate::decide::compute) fn check_allowed_addresses(
         &self,
-        before: Option<&VpsSpec>,
-        after: &VpsSpec,
+        before: Option<&ServerSpec>,
+        after: &ServerSpec,
     ) -> Result<(), Refused> {
         let is_new =
             |address: &&AllowedAddress| before.is_none_or(|own| !own.allowed_addresses().contains(address));

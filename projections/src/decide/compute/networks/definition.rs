@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     NetworkDefined, NetworkPolicy, NetworkRemoved, NetworkServices, NetworkServicesSet, Privilege,
-    VpsNetwork, VpsSpec,
+    ServerNetwork, ServerSpec,
 };
 
 use super::routing::check_gateway;
@@ -27,13 +27,13 @@ const MAX_NAME_SERVERS: usize = 3;
 impl Compute {
     /// A network's name servers and NAT. A network on the administrator's bridge has no NAT, even
     /// if that was asked for before the hosts had found the bridge.
-    pub fn services_of(&self, network: &VpsNetwork) -> NetworkServices {
+    pub fn services_of(&self, network: &ServerNetwork) -> NetworkServices {
         let asked = self.services.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default();
         NetworkServices { has_nat: asked.has_nat && self.is_own(network) != Some(false), ..asked }
     }
 
     /// The name servers of the first of a server's networks that has some.
-    pub fn name_servers_of(&self, spec: &VpsSpec) -> Vec<IpAddr> {
+    pub fn name_servers_of(&self, spec: &ServerSpec) -> Vec<IpAddr> {
         let mut all = self.networks_of(spec).map(|network| self.services_of(network).name_servers);
         all.find(|addresses| !addresses.is_empty()).unwrap_or_default()
     }
@@ -69,7 +69,7 @@ impl Compute {
     }
 
     /// The network of each address of a server; networks that no longer exist are skipped.
-    pub fn networks_of(&self, spec: &VpsSpec) -> impl Iterator<Item = &VpsNetwork> {
+    pub fn networks_of(&self, spec: &ServerSpec) -> impl Iterator<Item = &ServerNetwork> {
         spec.addresses().filter_map(|own| self.network(&own.network))
     }
 }
@@ -77,7 +77,7 @@ impl Compute {
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_network(
         &self,
-        network: VpsNetwork,
+        network: ServerNetwork,
         services: NetworkServices,
         policy: NetworkPolicy,
         routing: NewRouting,
@@ -88,13 +88,13 @@ impl<'a> Rules<'a> {
     /// An undo brings a network back also where its tunnels cannot be encrypted.
     pub(in crate::decide::compute) fn define_network(
         &self,
-        network: VpsNetwork,
+        network: ServerNetwork,
         services: NetworkServices,
         policy: NetworkPolicy,
         routing: NewRouting,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        let VpsNetwork { name, partition, range, bridge, .. } = &network;
+        let ServerNetwork { name, partition, range, bridge, .. } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
         self.check_partition(partition)?;
         if range.trunc() != *range {
@@ -124,7 +124,7 @@ impl<'a> Rules<'a> {
         if self.compute.network(name).is_some() {
             return Err(Refused::Exists("network", name.clone()));
         }
-        let overlaps = |other: &&VpsNetwork| other.range.contains(range) || range.contains(&other.range);
+        let overlaps = |other: &&ServerNetwork| other.range.contains(range) || range.contains(&other.range);
         if let Some(other) = self.compute.networks().find(overlaps) {
             let detail = format!(
                 "{range} overlaps {} of the network {}; choose another range",
@@ -150,7 +150,7 @@ impl<'a> Rules<'a> {
         let before = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
         let network =
-            VpsNetwork { has_decoys: change.has_decoys.unwrap_or(before.has_decoys), ..before.clone() };
+            ServerNetwork { has_decoys: change.has_decoys.unwrap_or(before.has_decoys), ..before.clone() };
         let present = self.compute.services_of(before);
         let services = NetworkServices {
             name_servers: change.name_servers.unwrap_or(present.name_servers),
@@ -172,7 +172,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The event that sets a network's name servers and NAT; `None` if nothing would change.
-    fn set_services(&self, network: &VpsNetwork, services: NetworkServices, is_routed: bool) -> Decided {
+    fn set_services(&self, network: &ServerNetwork, services: NetworkServices, is_routed: bool) -> Decided {
         if services.has_nat && is_routed {
             return Err(Refused::invalid(
                 "nat",
@@ -199,9 +199,9 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn remove_network(&self, name: &str) -> Decided {
-        let VpsNetwork { name, range, .. } = self.network(name)?.clone();
+        let ServerNetwork { name, range, .. } = self.network(name)?.clone();
         self.rights.require(Privilege::StorageEdit)?;
-        if self.compute.servers().any(|vps| vps.profile.addresses().any(|own| own.network == name)) {
+        if self.compute.servers().any(|server| server.profile.addresses().any(|own| own.network == name)) {
             return Err(Refused::InUse(name, "virtual servers"));
         }
         if self.compute.holders().any(|(address, _)| range.contains(&address)) {
@@ -211,7 +211,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a network by name, among the partitions that the caller may access.
-    pub(in crate::decide::compute) fn network(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
+    pub(in crate::decide::compute) fn network(&self, name: &str) -> Result<&'a ServerNetwork, Refused> {
         let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.partition));
         network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))
     }

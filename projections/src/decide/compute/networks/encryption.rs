@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::{
     ComputeEvent, Encrypt, EncryptionObstacle, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
-    KeySlot, NetworkRoutingSet, Nic, Privilege, VpsNetwork,
+    KeySlot, NetworkRoutingSet, Nic, Privilege, ServerNetwork,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -126,7 +126,7 @@ impl Compute {
         let addresses = nics.iter().flat_map(|nic| &nic.addresses);
         let networks = addresses.filter_map(|address| self.network(&address.network));
         networks.filter(|network| self.has_tunnel(network)).find_map(|network| {
-            let hosts = BTreeSet::from_iter(self.servers_on(network).map(|vps| vps.place.host));
+            let hosts = BTreeSet::from_iter(self.servers_on(network).map(|server| server.place.host));
             if hosts.contains(&host) {
                 return None;
             }
@@ -219,7 +219,7 @@ impl Rules<'_> {
             let Event::Compute(event) = event else { continue };
             if let ComputeEvent::NetworkDefined(defined) = &**event {
                 has_default_bridge =
-                    defined.network.bridge == VpsNetwork::default_bridge(&defined.network.name);
+                    defined.network.bridge == ServerNetwork::default_bridge(&defined.network.name);
             }
             let ComputeEvent::NetworkRoutingSet(NetworkRoutingSet { name, routing }) = &**event else {
                 continue;

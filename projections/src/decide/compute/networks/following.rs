@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-use log_format::event::{Forwards, HostFault, Nic, VpsNetwork};
+use log_format::event::{Forwards, HostFault, Nic, ServerNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// How an address follows its server to another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl MoveWarning {
 
 impl Compute {
     /// How the addresses of a network follow their servers.
-    pub fn follows(&self, network: &VpsNetwork) -> AddressFailover {
+    pub fn follows(&self, network: &ServerNetwork) -> AddressFailover {
         let routing = self.routing_of(network);
         let announces = |host| !self.is_removed(host) && !self.lacks_route(host, network);
         match routing.spans {
@@ -138,7 +138,7 @@ impl Compute {
     }
 
     /// Whether a host lacks a network's hook, or a BGP session for its routes.
-    pub fn lacks_route(&self, host: HostId, network: &VpsNetwork) -> bool {
+    pub fn lacks_route(&self, host: HostId, network: &ServerNetwork) -> bool {
         self.faults_of(host)
             .any(|(fault, _)| matches!(fault, HostFault::Route(name) if *name == network.name))
     }
@@ -152,15 +152,15 @@ impl Compute {
     }
 
     /// Whether no packet of a network passes from one host to another.
-    pub fn ends_at_each_host(&self, network: &VpsNetwork) -> bool {
+    pub fn ends_at_each_host(&self, network: &ServerNetwork) -> bool {
         let routing = self.routing_of(network);
         !routing.spans && routing.on_move.is_none()
     }
 
     /// The networks of these cards, and that of their server's outside address.
-    fn networks_reaching<'a>(&'a self, cards: &[Nic]) -> impl Iterator<Item = &'a VpsNetwork> {
+    fn networks_reaching<'a>(&'a self, cards: &[Nic]) -> impl Iterator<Item = &'a ServerNetwork> {
         let outside =
-            self.forwards().filter(move |(vps, own)| own.host.is_none() && vps.profile.nics == cards);
+            self.forwards().filter(move |(server, own)| own.host.is_none() && server.profile.nics == cards);
         let own = cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
         own.chain(outside.filter_map(|(_, own)| self.network_with(own.outside.address)))
     }
@@ -170,17 +170,17 @@ impl Compute {
         &self,
         host: HostId,
         cards: &[Nic],
-    ) -> Option<&VpsNetwork> {
+    ) -> Option<&ServerNetwork> {
         self.faults_of(host).next()?;
         self.networks_reaching(cards)
             .find(|network| self.lacks_route(host, network) && self.follows(network) != AddressFailover::No)
     }
 
     /// What a start on another host would mean, for each network that has something to say.
-    pub fn move_warnings(&self, vps: &Vps) -> Vec<(MoveWarning, &VpsNetwork)> {
-        let (host, forwards) = (vps.place.host, self.forwards_of(vps.id));
-        let warning = |network: &VpsNetwork| match self.follows(network) {
-            AddressFailover::No if self.neighbours(vps, network).next().is_some() => Some(MoveWarning::PartsServers),
+    pub fn move_warnings(&self, server: &Server) -> Vec<(MoveWarning, &ServerNetwork)> {
+        let (host, forwards) = (server.place.host, self.forwards_of(server.id));
+        let warning = |network: &ServerNetwork| match self.follows(network) {
+            AddressFailover::No if self.neighbours(server, network).next().is_some() => Some(MoveWarning::PartsServers),
             AddressFailover::No => Some(MoveWarning::AddressStays),
             AddressFailover::Tunnel if self.beyond_tunnels(host).next().is_some() => Some(MoveWarning::TunnelDown),
             AddressFailover::Tunnel => {
@@ -190,77 +190,77 @@ impl Compute {
         };
         let outside =
             forwards.filter(|own| own.host.is_none()).and_then(|own| self.network_with(own.outside.address));
-        let networks = self.networks_of(&vps.profile).chain(outside);
+        let networks = self.networks_of(&server.profile).chain(outside);
         let mut found = Vec::from_iter(networks.filter_map(|network| Some((warning(network)?, network))));
         found.dedup();
         found
     }
 
     /// The other running servers that one reaches in an own network only while it shares their host.
-    fn neighbours<'a>(&'a self, vps: &'a Vps, network: &'a VpsNetwork) -> impl Iterator<Item = &'a Vps> {
+    fn neighbours<'a>(&'a self, server: &'a Server, network: &'a ServerNetwork) -> impl Iterator<Item = &'a Server> {
         let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
         let all = is_local.then(|| self.servers_on(network)).into_iter().flatten();
-        all.filter(|other| other.id != vps.id && other.is_on && other.place.host == vps.place.host)
+        all.filter(|other| other.id != server.id && other.is_on && other.place.host == server.place.host)
     }
 
     /// Whether a server could not serve its phones from any other host, wherever its copies are.
-    pub(crate) fn is_tied_to_host(&self, vps: &Vps) -> bool {
-        let networks = Vec::from_iter(self.networks_of(&vps.profile));
+    pub(crate) fn is_tied_to_host(&self, server: &Server) -> bool {
+        let networks = Vec::from_iter(self.networks_of(&server.profile));
         if networks.iter().any(|network| self.ends_at_each_host(network) && self.awaits_bridge(network)) {
             return true;
         }
         let has_fixed_route =
-            |network: &VpsNetwork| self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No;
+            |network: &ServerNetwork| self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No;
         let is_forwarded_for_good = |forwards: &Forwards| match forwards.host {
-            Some(host) => host == vps.place.host,
+            Some(host) => host == server.place.host,
             None => self.network_with(forwards.outside.address).is_some_and(has_fixed_route),
         };
         // Phones reach a server in one of the hosts' private networks only through its forwards.
         let mut direct = networks
             .iter()
             .filter(|network| self.routing_of(network).is_routed || self.awaits_bridge(network));
-        let has_way_in = vps.forwards().is_some() || direct.clone().next().is_some();
+        let has_way_in = server.forwards().is_some() || direct.clone().next().is_some();
         has_way_in
-            && vps.forwards().is_none_or(is_forwarded_for_good)
+            && server.forwards().is_none_or(is_forwarded_for_good)
             && direct.all(|network| has_fixed_route(network))
     }
 
     /// Whether a failover to this host would leave the server's address or its neighbours behind.
-    pub(in crate::decide::compute) fn would_be_cut_off(&self, vps: &Vps, to: HostId) -> bool {
-        let stays = |other: &Vps| self.recoveries(other).all(|own| own.host != to);
-        let mut parted = self.networks_of(&vps.profile).filter(|network| self.ends_at_each_host(network));
-        parted.any(|network| self.awaits_bridge(network) || self.neighbours(vps, network).any(stays))
+    pub(in crate::decide::compute) fn would_be_cut_off(&self, server: &Server, to: HostId) -> bool {
+        let stays = |other: &Server| self.recoveries(other).all(|own| own.host != to);
+        let mut parted = self.networks_of(&server.profile).filter(|network| self.ends_at_each_host(network));
+        parted.any(|network| self.awaits_bridge(network) || self.neighbours(server, network).any(stays))
     }
 
     /// An address that does not lead to its server although that runs, and why.
-    pub fn unreachable(&self, vps: &Vps) -> Option<(IpAddr, Unreachable)> {
-        let outside = self.forwards_of(vps.id).map(|own| own.outside.address);
-        let mut addresses = vps.profile.addresses().map(|own| own.address).chain(outside);
-        (outside.zip(self.trouble_of_forwards(vps)))
+    pub fn unreachable(&self, server: &Server) -> Option<(IpAddr, Unreachable)> {
+        let outside = self.forwards_of(server.id).map(|own| own.outside.address);
+        let mut addresses = server.profile.addresses().map(|own| own.address).chain(outside);
+        (outside.zip(self.trouble_of_forwards(server)))
             .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
-            .filter(|_| self.state_of(vps) == VpsState::Running)
+            .filter(|_| self.state_of(server) == ServerPhase::Running)
     }
 
     /// The servers of other hosts that phones would lose with this one, each with the address and why.
-    pub fn dependents_of(&self, host: HostId) -> Vec<(&Vps, IpAddr, Dependence)> {
+    pub fn dependents_of(&self, host: HostId) -> Vec<(&Server, IpAddr, Dependence)> {
         #[cfg(bug = "drain_forgets_forwards")]
         if log_format::planted::is_on("drain_forgets_forwards") {
             return Vec::new();
         }
-        let others = self.servers().filter(|vps| vps.is_on && vps.place.host != host);
+        let others = self.servers().filter(|server| server.is_on && server.place.host != host);
         others
-            .filter_map(|vps| self.dependence(vps, host).map(|(address, why)| (vps, address, why)))
+            .filter_map(|server| self.dependence(server, host).map(|(address, why)| (server, address, why)))
             .collect()
     }
 
-    fn dependence(&self, vps: &Vps, host: HostId) -> Option<(IpAddr, Dependence)> {
-        if let Some(own) = vps.forwards().filter(|own| self.forwarding_host(own) == Some(host)) {
+    fn dependence(&self, server: &Server, host: HostId) -> Option<(IpAddr, Dependence)> {
+        if let Some(own) = server.forwards().filter(|own| self.forwarding_host(own) == Some(host)) {
             let why = if own.host.is_some() { Dependence::ForwardAtHost } else { Dependence::SharedAddress };
             return Some((own.outside.address, why));
         }
-        vps.former_place.as_ref().filter(|former| former.host == host)?;
-        let outside = vps.forwards().map(|own| own.outside.address);
-        vps.profile.addresses().map(|own| own.address).chain(outside).find_map(|address| {
+        server.former_place.as_ref().filter(|former| former.host == host)?;
+        let outside = server.forwards().map(|own| own.outside.address);
+        server.profile.addresses().map(|own| own.address).chain(outside).find_map(|address| {
             let why =
                 match (self.follows(self.network_with(address)?), &self.routes.holders.get(&address)?.hook) {
                     (AddressFailover::Hook, None) => Dependence::HookPending,
@@ -282,8 +282,8 @@ impl Compute {
         }
     }
 
-    fn trouble_of_forwards(&self, vps: &Vps) -> Option<Unreachable> {
-        let own = self.forwards_of(vps.id)?;
+    fn trouble_of_forwards(&self, server: &Server) -> Option<Unreachable> {
+        let own = self.forwards_of(server.id)?;
         let holder = self.forwarding_host(own)?;
         // Only an address that moves ends with the leases. A host's own works while its machine does.
         let is_down = if own.host.is_some() {
@@ -292,11 +292,11 @@ impl Compute {
             self.down_since(holder).is_some()
         };
         let is_taken = |(fault, _): (&HostFault, _)| matches!(*fault, HostFault::Port(protocol, port) if own.outside.forwards.iter().any(|it| it.protocol == protocol && it.ports.has(port)));
-        if self.inside_address(vps).is_none() {
+        if self.inside_address(server).is_none() {
             Some(Unreachable::NoNetwork)
-        } else if holder != vps.place.host && (is_down || self.is_removed(holder)) {
+        } else if holder != server.place.host && (is_down || self.is_removed(holder)) {
             Some(Unreachable::HostDown)
-        } else if self.beyond_tunnels(vps.place.host).any(|peer| peer == holder) {
+        } else if self.beyond_tunnels(server.place.host).any(|peer| peer == holder) {
             Some(Unreachable::TunnelDown)
         } else {
             (own.host.is_some() && self.faults_of(holder).any(is_taken)).then_some(Unreachable::PortInUse)

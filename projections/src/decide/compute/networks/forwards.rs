@@ -5,13 +5,13 @@ use std::net::IpAddr;
 use engine_protocol::NAT_PORTS;
 use log_format::event::{
     Forward, ForwardSet, Forwards, KeySlot, NetworkRouting, PortRange, Privilege, Protocol, Reachability,
-    VpsNetwork, VpsSpec,
+    ServerNetwork, ServerSpec,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use crate::decide::access::reach::allow;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Refused, SYSTEM};
 
 /// From here on, Linux gives ports to the connections that the host's own programs open.
@@ -33,25 +33,25 @@ pub(in crate::decide::compute) fn collides(one: Forward, other: Forward, is_same
 
 impl Compute {
     /// The forwards of a server.
-    pub fn forwards_of(&self, vps: VpsId) -> Option<&Forwards> {
-        self.vps(vps)?.forwards()
+    pub fn forwards_of(&self, server: ServerId) -> Option<&Forwards> {
+        self.server(server)?.forwards()
     }
 
     /// The servers with forwards at this address.
-    pub fn servers_behind(&self, address: IpAddr) -> impl Iterator<Item = &Vps> {
-        self.forwards().filter(move |(_, own)| own.outside.address == address).map(|(vps, _)| vps)
+    pub fn servers_behind(&self, address: IpAddr) -> impl Iterator<Item = &Server> {
+        self.forwards().filter(move |(_, own)| own.outside.address == address).map(|(server, _)| server)
     }
 
     /// The address to which a server's forwards lead: its first one of IPv4, whose gateway gets the
     /// answers. `None` unless that gateway is a host, and the address is not reached by itself.
-    pub fn inside_address(&self, vps: &Vps) -> Option<(&VpsNetwork, IpAddr)> {
-        self.inside_address_of(&vps.profile)
+    pub fn inside_address(&self, server: &Server) -> Option<(&ServerNetwork, IpAddr)> {
+        self.inside_address_of(&server.profile)
     }
 
     pub(in crate::decide::compute) fn inside_address_of(
         &self,
-        spec: &VpsSpec,
-    ) -> Option<(&VpsNetwork, IpAddr)> {
+        spec: &ServerSpec,
+    ) -> Option<(&ServerNetwork, IpAddr)> {
         let first = spec.addresses().find(|own| own.address.is_ipv4())?;
         let network = self.network(&first.network)?;
         (self.has_tunnel(network) && !self.routing_of(network).is_routed).then_some((network, first.address))
@@ -61,13 +61,13 @@ impl Compute {
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_forward(
         &self,
-        id: VpsId,
+        id: ServerId,
         forward: Forward,
         at: Option<IpAddr>,
     ) -> Decided {
-        let vps = self.vps_for_forwards(id)?;
-        let (name, known) = (&vps.profile.name, self.compute.forwards_of(id));
-        self.require_inside_address(vps)?;
+        let server = self.server_for_forwards(id)?;
+        let (name, known) = (&server.profile.name, self.compute.forwards_of(id));
+        self.require_inside_address(server)?;
         let (at, host) = match (known, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
                 let advice = format!(
@@ -81,49 +81,49 @@ impl<'a> Rules<'a> {
                 return Err(Refused::Full("forwards", Reachability::MAX_FORWARDS));
             }
             (Some(known), _) => (known.outside.address, known.host),
-            (None, Some(at)) => (at, self.host_of_outside(&vps.profile, at)?),
-            (None, None) => (self.address_of_host(vps.place.host)?, Some(vps.place.host)),
+            (None, Some(at)) => (at, self.host_of_outside(&server.profile, at)?),
+            (None, None) => (self.address_of_host(server.place.host)?, Some(server.place.host)),
         };
         self.check_ports(forward, host.is_some())?;
         self.check_free_ports(id, forward, at)?;
-        Ok(vec![ForwardSet { subject: vps.subject(), at, host, forward, is_added: true }.into()])
+        Ok(vec![ForwardSet { subject: server.subject(), at, host, forward, is_added: true }.into()])
     }
 
     /// A server that has no forwards gets those that it has lost.
-    pub(in crate::decide::compute) fn move_forwards(&self, id: VpsId, at: Option<IpAddr>) -> Decided {
-        let vps = self.vps_for_forwards(id)?;
-        let own = vps.forwards().or(vps.lost.forwards.as_ref());
-        let own = own.ok_or_else(|| Refused::NotFound("forward of", vps.profile.name.clone()))?;
-        self.require_inside_address(vps)?;
-        let at = at.map_or_else(|| self.address_of_host(vps.place.host), Ok)?;
-        if vps.forwards().is_some_and(|known| known.outside.address == at) {
+    pub(in crate::decide::compute) fn move_forwards(&self, id: ServerId, at: Option<IpAddr>) -> Decided {
+        let server = self.server_for_forwards(id)?;
+        let own = server.forwards().or(server.lost.forwards.as_ref());
+        let own = own.ok_or_else(|| Refused::NotFound("forward of", server.profile.name.clone()))?;
+        self.require_inside_address(server)?;
+        let at = at.map_or_else(|| self.address_of_host(server.place.host), Ok)?;
+        if server.forwards().is_some_and(|known| known.outside.address == at) {
             return Ok(Vec::new());
         }
-        let host = self.host_of_outside(&vps.profile, at)?;
+        let host = self.host_of_outside(&server.profile, at)?;
         let set = |forward: &Forward| {
             self.check_ports(*forward, host.is_some())?;
             self.check_free_ports(id, *forward, at)?;
-            Ok(ForwardSet { subject: vps.subject(), at, host, forward: *forward, is_added: true }.into())
+            Ok(ForwardSet { subject: server.subject(), at, host, forward: *forward, is_added: true }.into())
         };
         own.outside.forwards.iter().map(set).collect()
     }
 
-    fn require_inside_address(&self, vps: &Vps) -> Result<(), Refused> {
+    fn require_inside_address(&self, server: &Server) -> Result<(), Refused> {
         let advice = "needs its first IPv4 address in a network of the cluster's own that spans the hosts; \
                       see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`";
         self.compute
-            .inside_address(vps)
+            .inside_address(server)
             .map(drop)
-            .ok_or_else(|| Refused::invalid("vps", &vps.profile.name, advice))
+            .ok_or_else(|| Refused::invalid("vps", &server.profile.name, advice))
     }
 
     pub(in crate::decide::compute) fn remove_forward(
         &self,
-        id: VpsId,
+        id: ServerId,
         protocol: Protocol,
         ports: PortRange,
     ) -> Decided {
-        let subject = self.vps_for_forwards(id)?.subject();
+        let subject = self.server_for_forwards(id)?.subject();
         let removed = self.compute.forwards_of(id).and_then(|Forwards { outside, host }| {
             let forward =
                 *outside.forwards.iter().find(|own| (own.protocol, own.ports) == (protocol, ports))?;
@@ -134,9 +134,9 @@ impl<'a> Rules<'a> {
         removed.ok_or_else(|| Refused::NotFound("forward", format!("{} {ports}", protocol.name())))
     }
 
-    fn vps_for_forwards(&self, id: VpsId) -> Result<&'a Vps, Refused> {
-        let vps = self.vps(id, Privilege::StorageEdit)?;
-        allow(self.is_provider(), "only the provider forwards ports").map(|()| vps)
+    fn server_for_forwards(&self, id: ServerId) -> Result<&'a Server, Refused> {
+        let server = self.server(id, Privilege::StorageEdit)?;
+        allow(self.is_provider(), "only the provider forwards ports").map(|()| server)
     }
 
     /// A host's IPv4 address, a public one if it has any.
@@ -157,7 +157,7 @@ impl<'a> Rules<'a> {
     /// The host whose own address this is; `None` for an address of a routed network.
     pub(in crate::decide::compute) fn host_of_outside(
         &self,
-        spec: &VpsSpec,
+        spec: &ServerSpec,
         at: IpAddr,
     ) -> Result<Option<HostId>, Refused> {
         let invalid = |advice: &str| Refused::invalid("at", &at.to_string(), advice);
@@ -167,7 +167,7 @@ impl<'a> Rules<'a> {
         if let Some(host) = self.model.hosts.owner(at) {
             return self.capabilities_of_active_host(host).map(|_| Some(host));
         }
-        let is_usable = |network: &&VpsNetwork| {
+        let is_usable = |network: &&ServerNetwork| {
             self.compute.routing_of(network).is_routed
                 && [SYSTEM, &spec.partition].contains(&network.partition.as_str())
         };
@@ -210,13 +210,13 @@ impl<'a> Rules<'a> {
     /// An answer must have one way out, so a server's port belongs to one forward too.
     pub(in crate::decide::compute) fn check_free_ports(
         &self,
-        id: VpsId,
+        id: ServerId,
         new: Forward,
         at: IpAddr,
     ) -> Result<(), Refused> {
-        for (vps, own) in self.compute.forwards().filter(|(_, own)| own.outside.address == at) {
-            if let Some(old) = own.outside.forwards.iter().find(|old| collides(**old, new, vps.id == id)) {
-                let (ports, holder) = (old.to_ports(), self.describe_server_for_caller(vps));
+        for (server, own) in self.compute.forwards().filter(|(_, own)| own.outside.address == at) {
+            if let Some(old) = own.outside.forwards.iter().find(|old| collides(**old, new, server.id == id)) {
+                let (ports, holder) = (old.to_ports(), self.describe_server_for_caller(server));
                 let advice =
                     format!("overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports");
                 return Err(Refused::invalid("ports", &new.ports.to_string(), advice));

@@ -10,19 +10,19 @@ use engine_protocol::HookResult;
 use log_format::event::{
     AddressRouted, ComputeEvent, Condition, Event, Forwards, HookLimitFound, NetworkRoutingSet, NicAddress,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::networks::Holder;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// The most characters of a hook's error that the log keeps.
 const MAX_PROBLEM_CHARACTERS: usize = 300;
 
-const fn may_run(vps: &Vps) -> bool {
-    match vps.condition.0 {
+const fn may_run(server: &Server) -> bool {
+    match server.condition.0 {
         Condition::Running(_) => true,
-        Condition::Stopped(_) => vps.is_on,
+        Condition::Stopped(_) => server.is_on,
         Condition::Failed(_) => false,
     }
 }
@@ -95,20 +95,20 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events move an address")]
     pub(in crate::decide::compute) fn follow_holders(&mut self, event: &ComputeEvent) {
         let id = match event {
-            ComputeEvent::VpsAdded(added) => added.vps,
-            ComputeEvent::VpsChanged(changed) => changed.vps,
-            ComputeEvent::VpsMoved(moved) => moved.subject.id,
-            ComputeEvent::VpsPowerSet(set) => set.subject.id,
-            ComputeEvent::VpsObserved(observed) => observed.subject.id,
+            ComputeEvent::ServerAdded(added) => added.server,
+            ComputeEvent::ServerChanged(changed) => changed.server,
+            ComputeEvent::ServerMoved(moved) => moved.subject.id,
+            ComputeEvent::ServerPowerSet(set) => set.subject.id,
+            ComputeEvent::ServerObserved(observed) => observed.subject.id,
             ComputeEvent::ForwardSet(set) => set.subject.id,
-            ComputeEvent::VpsRemoved(removed) => removed.subject.id,
+            ComputeEvent::ServerRemoved(removed) => removed.subject.id,
             ComputeEvent::HostReplaced(replaced) => {
-                let moved = Vec::from_iter(self.servers_at(replaced.host).map(|vps| vps.id));
+                let moved = Vec::from_iter(self.servers_at(replaced.host).map(|server| server.id));
                 return moved.into_iter().for_each(|id| self.follow_server(id));
             }
             // A site may have taken the address.
             ComputeEvent::ServerLocationSet(set) => {
-                return self.run_hooks_again(|_, holder| holder.vps == set.subject.id);
+                return self.run_hooks_again(|_, holder| holder.server == set.subject.id);
             }
             _ => return,
         };
@@ -122,37 +122,37 @@ impl Compute {
         }
     }
 
-    fn follow_server(&mut self, id: VpsId) {
+    fn follow_server(&mut self, id: ServerId) {
         let is_moved = |own: &&NicAddress| {
             let routing = self.routes.networks.get(&own.network.to_ascii_lowercase());
             routing.is_some_and(|routing| routing.is_routed || routing.on_move.is_some())
         };
-        let all = self.vps(id).into_iter().flat_map(|vps| vps.profile.addresses());
+        let all = self.server(id).into_iter().flat_map(|server| server.profile.addresses());
         let own = Vec::from_iter(all.filter(is_moved).map(|own| own.address));
         let outside = self.forwards_of(id).filter(|own| own.host.is_none()).map(|own| own.outside.address);
-        let held = self.holders().filter(|(_, holder)| holder.vps == id).map(|(address, _)| address);
+        let held = self.holders().filter(|(_, holder)| holder.server == id).map(|(address, _)| address);
         for address in Vec::from_iter(held.chain(outside).chain(own.iter().copied())) {
             let before = self.routes.holders.remove(&address);
-            let is_elsewhere = |vps: &Vps| before.as_ref().is_none_or(|before| before.host != vps.place.host);
+            let is_elsewhere = |server: &Server| before.as_ref().is_none_or(|before| before.host != server.place.host);
             // Its host may not have heard yet that a server has lost its forwards.
-            let last = before.as_ref().and_then(|before| self.vps(before.vps));
-            let unconfirmed = last.filter(|vps| !is_elsewhere(vps) && may_run(vps) && !vps.is_reconciled);
-            let is_behind = |vps: &&Vps| vps.forwards().is_some_and(|own| own.outside.address == address);
+            let last = before.as_ref().and_then(|before| self.server(before.server));
+            let unconfirmed = last.filter(|server| !is_elsewhere(server) && may_run(server) && !server.is_reconciled);
+            let is_behind = |server: &&Server| server.forwards().is_some_and(|own| own.outside.address == address);
             let chosen = match own.contains(&address) {
-                true => self.vps(id),
+                true => self.server(id),
                 false if unconfirmed.is_some() => unconfirmed,
-                false => self.servers().filter(is_behind).min_by_key(|vps| {
+                false => self.servers().filter(is_behind).min_by_key(|server| {
                     (
-                        !may_run(vps) || self.inside_address(vps).is_none(),
-                        is_elsewhere(vps),
-                        self.is_away(vps.place.host),
+                        !may_run(server) || self.inside_address(server).is_none(),
+                        is_elsewhere(server),
+                        self.is_away(server.place.host),
                     )
                 }),
             };
-            let Some(vps) = chosen else { continue };
-            let holder = match before.filter(|before| before.host == vps.place.host) {
-                Some(before) => Holder { vps: vps.id, ..before },
-                None => Holder { host: vps.place.host, vps: vps.id, generation: self.revision(), hook: None },
+            let Some(server) = chosen else { continue };
+            let holder = match before.filter(|before| before.host == server.place.host) {
+                Some(before) => Holder { server: server.id, ..before },
+                None => Holder { host: server.place.host, server: server.id, generation: self.revision(), hook: None },
             };
             self.routes.holders.insert(address, holder);
         }

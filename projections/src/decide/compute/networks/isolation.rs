@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use log_format::event::{
     AddressFilter, AddressSpan, AllowedAddress, Event, Filtered, NetworkPolicy, NetworkPolicySet,
-    PacketsFiltered, VpsNetwork,
+    PacketsFiltered, ServerNetwork,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::routing::is_assignable;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Refused, SYSTEM};
 
 /// The numbers that 802.1Q has for VLANs.
@@ -27,17 +27,17 @@ impl Compute {
     pub const MAX_FILTER_REPORTS: usize = 256;
 
     /// A network's VLAN, its range for new addresses, and who may reach it.
-    pub fn policy_of(&self, network: &VpsNetwork) -> NetworkPolicy {
+    pub fn policy_of(&self, network: &ServerNetwork) -> NetworkPolicy {
         self.policies.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default()
     }
 
     /// Whether two networks are on one bridge and in one VLAN, so that one card serves both.
-    pub(super) fn share_link(&self, one: &VpsNetwork, other: &VpsNetwork) -> bool {
+    pub(super) fn share_link(&self, one: &ServerNetwork, other: &ServerNetwork) -> bool {
         one.bridge == other.bridge && self.policy_of(one).vlan == self.policy_of(other).vlan
     }
 
     /// Whether the servers of a partition may begin a conversation with a network.
-    pub fn is_open_to(&self, network: &VpsNetwork, partition: &str) -> bool {
+    pub fn is_open_to(&self, network: &ServerNetwork, partition: &str) -> bool {
         let policy = self.policies.get(&network.name.to_ascii_lowercase());
         [partition, SYSTEM].contains(&network.partition.as_str())
             || partition == SYSTEM
@@ -45,18 +45,18 @@ impl Compute {
     }
 
     /// Whether one of a server's networks lets it reach the hosts' console and API.
-    pub fn reaches_console(&self, vps: &Vps) -> bool {
-        self.networks_of(&vps.profile).any(|network| self.policy_of(network).reaches_console)
+    pub fn reaches_console(&self, server: &Server) -> bool {
+        self.networks_of(&server.profile).any(|network| self.policy_of(network).reaches_console)
     }
 
     /// The kinds of packets that a server's filter has met lately, and that are still not allowed.
-    pub fn filtered_packets<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Filtered> {
-        let reported = self.filtered.get(&vps.id).into_iter().flat_map(|(_, packets)| packets);
-        reported.copied().filter(|packet| !self.is_allowed_now(vps, *packet))
+    pub fn filtered_packets<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Filtered> {
+        let reported = self.filtered.get(&server.id).into_iter().flat_map(|(_, packets)| packets);
+        reported.copied().filter(|packet| !self.is_allowed_now(server, *packet))
     }
 
-    fn is_allowed_now(&self, vps: &Vps, packet: Filtered) -> bool {
-        let spec = &vps.profile;
+    fn is_allowed_now(&self, server: &Server, packet: Filtered) -> bool {
+        let spec = &server.profile;
         let (is_off, allowed) = (spec.address_filter() == AddressFilter::Off, spec.allowed_addresses());
         match packet {
             Filtered::Mac(mac) => {
@@ -70,22 +70,22 @@ impl Compute {
             }
             Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_off,
             Filtered::PeerPort(_) => false,
-            Filtered::ConsolePort(_) => self.reaches_console(vps),
+            Filtered::ConsolePort(_) => self.reaches_console(server),
             Filtered::ClosedNetwork(address) => {
                 self.network_with(address).is_none_or(|network| self.is_open_to(network, &spec.partition))
             }
             Filtered::Host(address, port) => {
-                self.openings_of(vps).any(|open| open.leads_to_hosts() && open.covers(address, port))
+                self.openings_of(server).any(|open| open.leads_to_hosts() && open.covers(address, port))
             }
             Filtered::PrivateNetwork(address, port) => {
-                self.openings_of(vps).any(|open| open.leads_to_others() && open.covers(address, port))
+                self.openings_of(server).any(|open| open.leads_to_others() && open.covers(address, port))
             }
         }
     }
 
     /// Whether the log should get this list of a server's filtered packets now.
-    pub fn is_filter_report_unrecorded(&self, vps: VpsId, packets: &[Filtered], now: Timestamp) -> bool {
-        self.filtered.get(&vps).map_or(!packets.is_empty(), |(since, known)| {
+    pub fn is_filter_report_unrecorded(&self, server: ServerId, packets: &[Filtered], now: Timestamp) -> bool {
+        self.filtered.get(&server).map_or(!packets.is_empty(), |(since, known)| {
             let has_only_grown = known.iter().all(|packet| packets.contains(packet));
             known != packets && (has_only_grown || FILTER_REPORT_INTERVAL <= now.since(*since))
         })
@@ -95,13 +95,13 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn record_filtered(
         &self,
-        reports: Vec<(VpsId, Vec<Filtered>)>,
+        reports: Vec<(ServerId, Vec<Filtered>)>,
     ) -> Vec<Event> {
-        let event = |(id, mut packets): (VpsId, Vec<Filtered>)| {
-            let vps = self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)?;
+        let event = |(id, mut packets): (ServerId, Vec<Filtered>)| {
+            let server = self.compute.server(id).filter(|server| server.place.host == self.command.origin.host)?;
             packets.truncate(PacketsFiltered::MAX);
             let is_news = self.compute.is_filter_report_unrecorded(id, &packets, self.now.log);
-            is_news.then(|| PacketsFiltered { subject: vps.subject(), packets }.into())
+            is_news.then(|| PacketsFiltered { subject: server.subject(), packets }.into())
         };
         reports.into_iter().take(Compute::MAX_FILTER_REPORTS).filter_map(event).collect()
     }
@@ -109,7 +109,7 @@ impl Rules<'_> {
     /// The event that gives a network this policy, if that changes anything.
     pub(super) fn set_policy(
         &self,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         mut policy: NetworkPolicy,
         is_routed: bool,
     ) -> Decided {
@@ -137,12 +137,12 @@ impl Rules<'_> {
     }
 }
 
-fn check_vlan(network: &VpsNetwork, vlan: u16, is_routed: bool) -> Result<(), Refused> {
+fn check_vlan(network: &ServerNetwork, vlan: u16, is_routed: bool) -> Result<(), Refused> {
     let flaw = if !VLANS.contains(&vlan) {
         "is no VLAN; use 1 to 4094"
     } else if is_routed {
         "is not for a routed network, whose bridge the hosts make; leave it out"
-    } else if network.bridge == VpsNetwork::default_bridge(&network.name) {
+    } else if network.bridge == ServerNetwork::default_bridge(&network.name) {
         "needs your own bridge, which has the uplink; name it, as in --bridge br0"
     } else {
         return Ok(());

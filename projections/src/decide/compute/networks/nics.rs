@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
-use log_format::event::{AllowedAddress, Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
-use log_format::ids::VpsId;
+use log_format::event::{AllowedAddress, Mac, Nic, NicAddress, ServerNetwork, ServerSpec};
+use log_format::ids::ServerId;
 
 use super::routing::is_assignable;
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Endpoints, Refused, SYSTEM};
 
 impl Compute {
@@ -18,7 +18,7 @@ impl Compute {
     /// has. A server of a source has the address that it would get in a takeover.
     pub fn free_address(
         &self,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         hosts: impl Iterator<Item = IpAddr>,
         endpoints: &Endpoints,
     ) -> Option<IpAddr> {
@@ -42,7 +42,7 @@ impl Compute {
             });
         // Phones keep contacting the address of a deleted server, or of one that has yet to be
         // restored, so such addresses are assigned last.
-        let of_absent = self.points().filter(|point| self.vps(point.vps).is_none());
+        let of_absent = self.points().filter(|point| self.server(point.server).is_none());
         let awaited =
             BTreeSet::from_iter(of_absent.flat_map(|point| point.profile.addresses()).map(|own| own.address));
         let is_unknown = |address: &IpAddr| !self.retired.contains(address) && !awaited.contains(address);
@@ -70,7 +70,7 @@ pub(in crate::decide::compute) enum OldAddresses {
     Replaced,
     KeptIfFree,
     /// The same for the takeover of this server of a source.
-    KeptForTakeover(VpsId),
+    KeptForTakeover(ServerId),
 }
 
 impl Rules<'_> {
@@ -78,13 +78,13 @@ impl Rules<'_> {
     /// card's number is at least `number`.
     pub(super) fn give_address(
         &self,
-        spec: &mut VpsSpec,
-        network: &VpsNetwork,
+        spec: &mut ServerSpec,
+        network: &ServerNetwork,
         request: &NicRequest,
         number: u8,
     ) -> Result<(), Refused> {
-        if VpsSpec::MAX_ADDRESSES <= spec.addresses().count() {
-            return Err(limit_reached_error(spec, "addresses", VpsSpec::MAX_ADDRESSES));
+        if ServerSpec::MAX_ADDRESSES <= spec.addresses().count() {
+            return Err(limit_reached_error(spec, "addresses", ServerSpec::MAX_ADDRESSES));
         }
         let address = self.choose_address(spec, network, request.address)?;
         if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
@@ -99,9 +99,9 @@ impl Rules<'_> {
             return Ok(());
         }
         let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
-        let next = next.filter(|_| spec.nics.len() < VpsSpec::MAX_NICS);
+        let next = next.filter(|_| spec.nics.len() < ServerSpec::MAX_NICS);
         let number =
-            number.max(next.ok_or_else(|| limit_reached_error(spec, "interfaces", VpsSpec::MAX_NICS))?);
+            number.max(next.ok_or_else(|| limit_reached_error(spec, "interfaces", ServerSpec::MAX_NICS))?);
         let mac =
             request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
         spec.nics.push(Nic { number, mac, addresses: vec![address] });
@@ -112,8 +112,8 @@ impl Rules<'_> {
     /// taken, since that server may not be in the log yet.
     pub(super) fn choose_address(
         &self,
-        spec: &VpsSpec,
-        network: &VpsNetwork,
+        spec: &ServerSpec,
+        network: &ServerNetwork,
         wanted: Option<IpAddr>,
     ) -> Result<NicAddress, Refused> {
         let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
@@ -128,14 +128,14 @@ impl Rules<'_> {
         Ok(NicAddress { network: network.name.clone(), address })
     }
 
-    pub(super) fn is_on_bridge(&self, card: &Nic, network: &VpsNetwork) -> bool {
+    pub(super) fn is_on_bridge(&self, card: &Nic, network: &ServerNetwork) -> bool {
         let own = card.addresses.first().and_then(|own| self.compute.network(&own.network));
         own.is_some_and(|own| self.compute.share_link(own, network))
     }
 
     /// Whether the caller owns a network, and all others that share its bridge and VLAN.
-    pub(in crate::decide::compute) fn owns_link(&self, network: &VpsNetwork) -> bool {
-        let is_foreign = |other: &VpsNetwork| {
+    pub(in crate::decide::compute) fn owns_link(&self, network: &ServerNetwork) -> bool {
+        let is_foreign = |other: &ServerNetwork| {
             !self.rights.reaches(&other.partition) && self.compute.share_link(other, network)
         };
         self.is_provider() || !self.compute.networks().any(is_foreign)
@@ -145,7 +145,7 @@ impl Rules<'_> {
     /// it could be that of a machine which the cluster does not know.
     pub(in crate::decide::compute) fn check_choice(
         &self,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         request: &NicRequest,
     ) -> Result<(), Refused> {
         let is_own = self.is_provider() || self.rights.reaches(&network.partition);
@@ -163,7 +163,7 @@ impl Rules<'_> {
     /// Gives a new server its primary address, if there is a network for it.
     pub(in crate::decide::compute) fn give_first_address(
         &self,
-        spec: &mut VpsSpec,
+        spec: &mut ServerSpec,
         request: &NicRequest,
     ) -> Result<(), Refused> {
         let network = self.network_for(request, &spec.partition, None)?;
@@ -177,16 +177,16 @@ impl Rules<'_> {
     /// each of the old networks. `old` has the new name, and `request` is for the primary address.
     pub(in crate::decide::compute) fn spec_with_copied_cards(
         &self,
-        old: &VpsSpec,
+        old: &ServerSpec,
         request: &NicRequest,
         addresses: OldAddresses,
-    ) -> Result<VpsSpec, Refused> {
-        let mut spec = VpsSpec { nics: Vec::new(), ..old.clone() };
+    ) -> Result<ServerSpec, Refused> {
+        let mut spec = ServerSpec { nics: Vec::new(), ..old.clone() };
         let mut former = old.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
         let Some((primary, first)) = former.next() else {
             return self.give_first_address(&mut spec, request).map(|()| spec);
         };
-        let reuse = |spec: &VpsSpec, card: &Nic, own: &NicAddress, network: &VpsNetwork| {
+        let reuse = |spec: &ServerSpec, card: &Nic, own: &NicAddress, network: &ServerNetwork| {
             let is_wanted =
                 addresses != OldAddresses::Replaced && network.name.eq_ignore_ascii_case(&own.network);
             let taken_over = if let OldAddresses::KeptForTakeover(id) = addresses { Some(id) } else { None };
@@ -230,7 +230,7 @@ impl Rules<'_> {
         &self,
         name: &str,
         partition: &str,
-    ) -> Option<&VpsNetwork> {
+    ) -> Option<&ServerNetwork> {
         self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
     }
 
@@ -241,9 +241,9 @@ impl Rules<'_> {
         request: &NicRequest,
         partition: &str,
         usual: Option<&str>,
-    ) -> Result<Option<&VpsNetwork>, Refused> {
+    ) -> Result<Option<&ServerNetwork>, Refused> {
         let usual = usual.and_then(|name| self.former_network(name, partition));
-        let may_use = |network: &&VpsNetwork| {
+        let may_use = |network: &&ServerNetwork| {
             let is_shared = network.partition == SYSTEM && self.rights.reaches(SYSTEM);
             let is_offered = self.compute.is_offered(network, partition);
             network.partition == partition || is_shared || is_offered || Some(*network) == usual
@@ -262,7 +262,7 @@ impl Rules<'_> {
                 .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice));
         }
         // A customer's own network comes first, then the one that is offered to the customer.
-        let only = |is_meant: &dyn Fn(&&VpsNetwork) -> bool| {
+        let only = |is_meant: &dyn Fn(&&ServerNetwork) -> bool| {
             let mut meant = self.compute.networks().filter(is_meant);
             meant.next().map(|first| meant.next().is_none().then_some(first))
         };
@@ -286,8 +286,8 @@ impl Rules<'_> {
 
     pub(super) fn check_address(
         &self,
-        spec: &VpsSpec,
-        network: &VpsNetwork,
+        spec: &ServerSpec,
+        network: &ServerNetwork,
         address: IpAddr,
     ) -> Result<IpAddr, Refused> {
         let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
@@ -300,7 +300,7 @@ impl Rules<'_> {
         let holder = match self
             .compute
             .servers()
-            .find(|vps| vps.profile.has_address(address))
+            .find(|server| server.profile.has_address(address))
             .or_else(|| self.compute.servers_behind(address).next())
         {
             Some(holder) => self.describe_server_for_caller(holder),
@@ -324,7 +324,7 @@ impl Rules<'_> {
     }
 
     /// Refuses a MAC address that is invalid for a network card, or that another server has.
-    pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, own: Option<VpsId>) -> Result<Mac, Refused> {
+    pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, own: Option<ServerId>) -> Result<Mac, Refused> {
         if let Some(flaw) = mac.validation_error() {
             return Err(Refused::invalid(
                 "mac",
@@ -357,15 +357,15 @@ impl Rules<'_> {
     }
 
     /// Describes a server for an error message, by name only if the caller may see it.
-    pub(super) fn describe_server_for_caller(&self, vps: &Vps) -> String {
-        match self.rights.reaches(&vps.profile.partition) {
-            true => format!("the virtual server {}", vps.profile.name),
+    pub(super) fn describe_server_for_caller(&self, server: &Server) -> String {
+        match self.rights.reaches(&server.profile.partition) {
+            true => format!("the virtual server {}", server.profile.name),
             false => "a virtual server of another customer".to_owned(),
         }
     }
 }
 
-fn limit_reached_error(spec: &VpsSpec, what: &str, most: usize) -> Refused {
+fn limit_reached_error(spec: &ServerSpec, what: &str, most: usize) -> Refused {
     let detail = format!("{} has {most} {what}, which is the limit; remove an address first", spec.name);
     Refused::Conflict("list_full", detail)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{ImageOffer, NetworkOffered, Privilege, VpsNetwork};
+use log_format::event::{ImageOffer, NetworkOffered, Privilege, ServerNetwork};
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -13,7 +13,7 @@ const MAX_CHANGED: usize = 1_000;
 
 impl Compute {
     /// The partitions to which a network is offered.
-    pub fn offer_of(&self, network: &VpsNetwork) -> ImageOffer {
+    pub fn offer_of(&self, network: &ServerNetwork) -> ImageOffer {
         let offers = self.offers_of(network);
         match offers.contains(&None) {
             true => ImageOffer::All,
@@ -22,12 +22,12 @@ impl Compute {
     }
 
     /// Whether the users of a partition may put their servers on a network of the provider.
-    pub fn is_offered(&self, network: &VpsNetwork, partition: &str) -> bool {
+    pub fn is_offered(&self, network: &ServerNetwork, partition: &str) -> bool {
         let offers = self.offers_of(network);
         offers.contains(&None) || offers.contains(&Some(partition.to_owned()))
     }
 
-    fn offers_of(&self, network: &VpsNetwork) -> &BTreeSet<Option<String>> {
+    fn offers_of(&self, network: &ServerNetwork) -> &BTreeSet<Option<String>> {
         static NONE: BTreeSet<Option<String>> = BTreeSet::new();
         self.offers.get(&network.name.to_ascii_lowercase()).unwrap_or(&NONE)
     }
@@ -69,7 +69,7 @@ impl<'a> Rules<'a> {
         Ok(Vec::from_iter(is_new.then(|| offered.into())))
     }
 
-    fn network_to_offer(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
+    fn network_to_offer(&self, name: &str) -> Result<&'a ServerNetwork, Refused> {
         let network = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
         if network.partition != SYSTEM {

@@ -1,6 +1,6 @@
 //! What follows from the probes that hosts send along a guest's path.
 
-use log_format::event::{BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, VpsNetwork};
+use log_format::event::{BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, ServerNetwork};
 use log_format::ids::HostId;
 
 use super::following::AddressFailover;
@@ -46,12 +46,12 @@ impl PathTrouble {
 
 impl Compute {
     /// Whether the hosts probe a network: it is a switch that they share, and not one of their own.
-    pub fn is_probed(&self, network: &VpsNetwork) -> bool {
+    pub fn is_probed(&self, network: &ServerNetwork) -> bool {
         self.is_own(network) == Some(false) && self.follows(network) == AddressFailover::Switch
     }
 
     /// Whether another host could take a server over from this one on a network.
-    pub fn is_shared_by_others(&self, host: HostId, network: &VpsNetwork) -> bool {
+    pub fn is_shared_by_others(&self, host: HostId, network: &ServerNetwork) -> bool {
         let may_have_bridge =
             |other| self.bridge_state(network, other).is_none_or(|state| state == BridgeState::Other);
         self.engine_hosts().any(|other| other != host && !self.is_removed(other) && may_have_bridge(other))
@@ -59,11 +59,11 @@ impl Compute {
 
     /// Whether a verdict means that a host has lost a network. A gateway that has never answered any
     /// host may only ignore probes.
-    pub fn is_loss(&self, network: &VpsNetwork, verdict: ProbeVerdict) -> bool {
+    pub fn is_loss(&self, network: &ServerNetwork, verdict: ProbeVerdict) -> bool {
         verdict == ProbeVerdict::Lost && self.has_gateway_answered(network)
     }
 
-    fn has_gateway_answered(&self, network: &VpsNetwork) -> bool {
+    fn has_gateway_answered(&self, network: &ServerNetwork) -> bool {
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
         self.is_probed(network) && known.is_some_and(|known| known.has_answered)
     }
@@ -84,7 +84,7 @@ impl Compute {
     }
 
     /// Why phones would not reach a guest of a network on a host.
-    pub fn path_trouble(&self, host: HostId, network: &VpsNetwork) -> Option<PathTrouble> {
+    pub fn path_trouble(&self, host: HostId, network: &ServerNetwork) -> Option<PathTrouble> {
         #[cfg(bug = "reachability_inferred")]
         if log_format::planted::is_on("reachability_inferred") {
             return None;
@@ -95,7 +95,7 @@ impl Compute {
         let has_addresses = known.paths.values().any(|own| own.has_address);
         let is_inside = |host: HostId, own: &GuestPath| match has_addresses {
             true => own.has_address,
-            false => self.servers_on(network).any(|vps| vps.place.host == host),
+            false => self.servers_on(network).any(|server| server.place.host == host),
         };
         let is_elsewhere = |(peer, its): (&HostId, &GuestPath)| {
             its.gateway.is_some_and(|mac| Some(mac) != path.gateway)
@@ -118,7 +118,7 @@ impl Compute {
     pub fn uplink_report(
         &self,
         host: HostId,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         lacks_carrier: Option<bool>,
         verdict: Option<ProbeVerdict>,
     ) -> Option<Report> {
@@ -143,8 +143,8 @@ impl Compute {
     }
 
     /// Why a host does not reach a network, and what to do about it.
-    pub fn uplink_advice(&self, host: HostId, network: &VpsNetwork) -> String {
-        let VpsNetwork { bridge, gateway, .. } = network;
+    pub fn uplink_advice(&self, host: HostId, network: &ServerNetwork) -> String {
+        let ServerNetwork { bridge, gateway, .. } = network;
         match (self.path_trouble(host, network), self.policy_of(network).vlan) {
             (None, _) => format!("check the cable and the switch at its bridge {bridge}"),
             (Some(PathTrouble::GatewaySilent), Some(vlan)) => format!(

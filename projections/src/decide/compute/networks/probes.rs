@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use log_format::event::{AllowedAddress, ComputeEvent, Event, Feature, Mac, VpsNetwork};
+use log_format::event::{AllowedAddress, ComputeEvent, Event, Feature, Mac, ServerNetwork};
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -26,7 +26,7 @@ fn number_of(address: IpAddr) -> u128 {
 
 impl Compute {
     /// Whether a network is probed: other machines share it, and all hosts can ask them.
-    pub fn needs_address_probe(&self, network: &VpsNetwork) -> bool {
+    pub fn needs_address_probe(&self, network: &ServerNetwork) -> bool {
         self.has(Feature::AddressProbes)
             && self.is_own(network) == Some(false)
             && !self.routing_of(network).is_routed
@@ -39,7 +39,7 @@ impl Compute {
 
     /// The addresses that unmask a machine which answers for all, as with proxy ARP: four that lie
     /// far apart. The gateway is none of them, since it could take the probe for a conflict.
-    pub fn control_addresses(&self, network: &VpsNetwork) -> Vec<IpAddr> {
+    pub fn control_addresses(&self, network: &ServerNetwork) -> Vec<IpAddr> {
         let whole = (number_of(network.range.network()), number_of(network.range.broadcast()));
         let given = self.policy_of(network).give.map(|give| (number_of(give.first), number_of(give.last)));
         let is_wide = |(first, last): &(u128, u128)| MIN_CONTROL_SPAN <= last.saturating_sub(*first);
@@ -60,7 +60,7 @@ impl Compute {
     /// Whether an answer means nothing, since its sender has also given those in `of_controls`.
     pub fn is_answer_of_proxy(
         &self,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         (address, mac): (IpAddr, Mac),
         of_controls: &[(IpAddr, Mac)],
     ) -> bool {
@@ -87,12 +87,12 @@ impl Rules<'_> {
     /// Refuses an event that gives a server an address which has yet to be probed.
     pub(in crate::decide::compute) fn require_probes_for(&self, event: &Event) -> Result<(), Refused> {
         let Event::Compute(event) = event else { return Ok(()) };
-        let (host, before, after) = if let ComputeEvent::VpsAdded(added) = &**event {
+        let (host, before, after) = if let ComputeEvent::ServerAdded(added) = &**event {
             (added.place.host, None, &added.profile)
-        } else if let ComputeEvent::VpsChanged(changed) = &**event
-            && let Some(vps) = self.compute.vps(changed.vps)
+        } else if let ComputeEvent::ServerChanged(changed) = &**event
+            && let Some(server) = self.compute.server(changed.server)
         {
-            (vps.place.host, Some(&changed.before), &changed.after)
+            (server.place.host, Some(&changed.before), &changed.after)
         } else {
             return Ok(());
         };

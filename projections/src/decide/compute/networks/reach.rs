@@ -5,14 +5,14 @@ use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{
     Event, Feature, NetworkReachSet, OpenPorts, OpenTarget, ReachRule, Privilege, PublicAddressesFound,
-    VpsNetwork,
+    ServerNetwork,
 };
 use log_format::ids::HostId;
 
 use crate::decide::Refused;
 use crate::decide::access::reach::allow;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 impl Compute {
     /// Whether all hosts have a version that closes them to guests.
@@ -21,13 +21,13 @@ impl Compute {
     }
 
     /// What is open to the servers of a network.
-    pub fn reaches_of(&self, network: &VpsNetwork) -> &[ReachRule] {
+    pub fn reaches_of(&self, network: &ServerNetwork) -> &[ReachRule] {
         self.reaches.get(&network.name.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
     }
 
     /// What is open to a server, from one of its addresses or another.
-    pub(super) fn openings_of<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = &'a ReachRule> {
-        self.networks_of(&vps.profile).flat_map(|network| self.reaches_of(network))
+    pub(super) fn openings_of<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = &'a ReachRule> {
+        self.networks_of(&server.profile).flat_map(|network| self.reaches_of(network))
     }
 
     /// The public addresses that a host has found on its machine; `None` until it has said.
@@ -61,9 +61,9 @@ impl Compute {
     }
 
     /// Whether servers of a network send under another address than their own.
-    fn is_translated(&self, network: &VpsNetwork) -> bool {
-        let inside = |vps| self.inside_address(vps).map(|(_, address)| address);
-        let mut forwarded = self.forwards().filter_map(|(vps, _)| inside(vps));
+    fn is_translated(&self, network: &ServerNetwork) -> bool {
+        let inside = |server| self.inside_address(server).map(|(_, address)| address);
+        let mut forwarded = self.forwards().filter_map(|(server, _)| inside(server));
         self.services_of(network).has_nat || forwarded.any(|address| network.range.contains(&address))
     }
 
@@ -72,7 +72,7 @@ impl Compute {
     pub(in crate::decide::compute) fn keep_paths_of_calls(&mut self) {
         let calls = ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::Calls };
         let private = ReachRule { target: OpenTarget::Private, ports: OpenPorts::All };
-        let needs = |network: &VpsNetwork| {
+        let needs = |network: &ServerNetwork| {
             self.servers_on(network).next()?;
             let is_translated = self.is_translated(network);
             is_translated.then(|| (network.name.to_ascii_lowercase(), vec![calls, private]))
@@ -122,13 +122,13 @@ impl Rules<'_> {
     /// The events that open each service to the network of its guest. A network that would get too
     /// many openings gets one for all hosts, so that no service is cut.
     fn open_services(&self, in_use: &[(IpAddr, SocketAddr)]) -> Vec<Event> {
-        let mut wanted = BTreeMap::<&str, (&VpsNetwork, BTreeSet<ReachRule>)>::new();
+        let mut wanted = BTreeMap::<&str, (&ServerNetwork, BTreeSet<ReachRule>)>::new();
         for (guest, service) in in_use {
             let Some(network) = self.compute.network_with(*guest) else { continue };
             let (_, added) = wanted.entry(&network.name).or_insert_with(|| (network, BTreeSet::new()));
             added.insert(ReachRule::of(service.ip(), service.port()));
         }
-        let event = |(network, mut reaches): (&VpsNetwork, BTreeSet<ReachRule>)| {
+        let event = |(network, mut reaches): (&ServerNetwork, BTreeSet<ReachRule>)| {
             let before = self.compute.reaches_of(network);
             reaches.extend(before);
             if ReachRule::MAX < reaches.len() {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use engine_protocol::is_hook_name;
 use ipnet::IpNet;
-use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, VpsNetwork};
+use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, ServerNetwork};
 
 use crate::address::special;
 use crate::decide::Refused;
@@ -16,7 +16,7 @@ use crate::decide::compute::state::Compute;
 
 /// Whether a server may have an address of a network. Only a subnet with its gateway inside loses
 /// its first and its last address.
-pub(super) fn is_assignable(network: &VpsNetwork, is_routed: bool, address: IpAddr) -> bool {
+pub(super) fn is_assignable(network: &ServerNetwork, is_routed: bool, address: IpAddr) -> bool {
     let range = network.range;
     let has_no_ends = range.max_prefix_len() - 1 <= range.prefix_len()
         || (address.is_ipv4() && (is_routed || !range.contains(&network.gateway)));
@@ -36,30 +36,30 @@ pub(in crate::decide::compute) const HOOK_ADVICE: &str = "is not the name of a h
 impl Compute {
     /// How a network's addresses reach their hosts. Of the networks of 0.1.0, those on the
     /// administrator's bridges span them.
-    pub fn routing_of(&self, network: &VpsNetwork) -> NetworkRouting {
+    pub fn routing_of(&self, network: &ServerNetwork) -> NetworkRouting {
         let older =
             || NetworkRouting { spans: self.is_own(network) != Some(true), ..NetworkRouting::default() };
         self.routes.networks.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_else(older)
     }
 
     /// Whether the hosts join a network's bridges by a tunnel.
-    pub fn has_tunnel(&self, network: &VpsNetwork) -> bool {
+    pub fn has_tunnel(&self, network: &ServerNetwork) -> bool {
         self.is_own(network) == Some(true) && self.routing_of(network).spans
     }
 
     /// The network whose range has this address.
-    pub fn network_with(&self, address: IpAddr) -> Option<&VpsNetwork> {
+    pub fn network_with(&self, address: IpAddr) -> Option<&ServerNetwork> {
         self.networks().find(|network| network.range.contains(&address))
     }
 
     /// An address with the prefix that its guest gets. Where the range is no subnet, it stands alone.
-    pub fn with_prefix(&self, network: &VpsNetwork, address: IpAddr) -> Option<IpNet> {
+    pub fn with_prefix(&self, network: &ServerNetwork, address: IpAddr) -> Option<IpNet> {
         let is_alone = self.routing_of(network).is_routed
             || (address.is_ipv4() && !network.range.contains(&network.gateway));
         if is_alone { Some(address.into()) } else { IpNet::new(address, network.range.prefix_len()).ok() }
     }
 
-    fn networks_on<'a>(&'a self, bridge: &'a str) -> impl Iterator<Item = &'a VpsNetwork> {
+    fn networks_on<'a>(&'a self, bridge: &'a str) -> impl Iterator<Item = &'a ServerNetwork> {
         self.networks().filter(move |network| network.bridge == bridge)
     }
 
@@ -72,8 +72,8 @@ impl Compute {
     }
 }
 
-pub(super) fn check_gateway(network: &VpsNetwork, is_routed: bool) -> Result<(), Refused> {
-    let VpsNetwork { range, gateway, .. } = *network;
+pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<(), Refused> {
+    let ServerNetwork { range, gateway, .. } = *network;
     let is_odd = gateway.is_ipv4() != range.addr().is_ipv4()
         || (special(gateway).is_some() && !is_link_local(gateway));
     let advice = if range == gateway.into() {
@@ -85,7 +85,7 @@ pub(super) fn check_gateway(network: &VpsNetwork, is_routed: bool) -> Result<(),
         format!("is no address of a host in {range}")
     } else if is_routed && !is_link_local(gateway) {
         "is not needed, since each host is the gateway of a routed network; leave it out".to_owned()
-    } else if !is_routed && network.bridge == VpsNetwork::default_bridge(&network.name) {
+    } else if !is_routed && network.bridge == ServerNetwork::default_bridge(&network.name) {
         format!(
             "is no address of a host in {range}; for a gateway outside, name the bridge that leads to it, as in --bridge br0"
         )
@@ -97,7 +97,7 @@ pub(super) fn check_gateway(network: &VpsNetwork, is_routed: bool) -> Result<(),
 
 impl Rules<'_> {
     /// The event that says how a new network's addresses reach their hosts.
-    pub(super) fn first_routing(&self, network: &VpsNetwork, new: NewRouting) -> Decided {
+    pub(super) fn first_routing(&self, network: &ServerNetwork, new: NewRouting) -> Decided {
         let is_subnet = network.range.contains(&network.gateway);
         let NewRouting { is_routed, on_move } = new;
         allow(!is_routed || self.is_provider(), "only the provider adds a routed network")?;
@@ -160,11 +160,11 @@ impl Rules<'_> {
         self.refuse_exposed_tunnel(events)
     }
 
-    fn check_parting(&self, network: &VpsNetwork) -> Result<(), Refused> {
+    fn check_parting(&self, network: &ServerNetwork) -> Result<(), Refused> {
         if self.compute.routing_of(network).is_routed {
             return Err(Refused::invalid("span", &network.name, "is routed, and so always spans the hosts"));
         }
-        let mut inside = self.compute.forwards().filter_map(|(vps, _)| self.compute.inside_address(vps));
+        let mut inside = self.compute.forwards().filter_map(|(server, _)| self.compute.inside_address(server));
         match inside.any(|(own, _)| own == network) {
             true => Err(Refused::InUse(network.name.clone(), "forwards")),
             false => Ok(()),

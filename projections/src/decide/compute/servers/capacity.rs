@@ -3,7 +3,7 @@
 use engine_protocol::format_bytes;
 use log_format::event::{
     Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
-    VpsOption, VpsSpec,
+    ServerOption, ServerSpec,
 };
 use log_format::ids::HostId;
 
@@ -88,7 +88,7 @@ impl Compute {
 
     /// Whether a further server fits into the memory of a host and into its pool. A host that has
     /// not reported its capacity takes every server.
-    pub(in crate::decide::compute) fn has_room(&self, place: &PoolRef, spec: &VpsSpec) -> bool {
+    pub(in crate::decide::compute) fn has_room(&self, place: &PoolRef, spec: &ServerSpec) -> bool {
         self.has_room_beside(place, spec, self.booked_memory(place.host))
     }
 
@@ -96,7 +96,7 @@ impl Compute {
     pub(in crate::decide::compute) fn has_room_beside(
         &self,
         place: &PoolRef,
-        spec: &VpsSpec,
+        spec: &ServerSpec,
         booked: u64,
     ) -> bool {
         let wanted = booked.saturating_add(spec.memory_bytes);
@@ -134,7 +134,7 @@ impl Rules<'_> {
 
     /// Refuses a further server for which the host lacks memory, or the pool room. A host that has
     /// not reported its capacity takes every server.
-    pub(super) fn require_capacity(&self, place: &PoolRef, spec: &VpsSpec) -> Result<(), Refused> {
+    pub(super) fn require_capacity(&self, place: &PoolRef, spec: &ServerSpec) -> Result<(), Refused> {
         self.require_memory(place.host, spec.memory_bytes, 0)?;
         self.compute.room_in(place).filter(|room| is_full(room)).map_or(Ok(()), |room| {
             let [free, total] = [room.free_bytes, room.total_bytes].map(format_bytes);
@@ -146,14 +146,14 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn check_limits_in_pool(
         &self,
         place: &PoolRef,
-        new: &[VpsOption],
+        new: &[ServerOption],
     ) -> Result<(), Refused> {
         let is_zfs = self.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
-        if let Some(mbps) = VpsOption::io_mbps(new).filter(|_| is_zfs) {
+        if let Some(mbps) = ServerOption::io_mbps(new).filter(|_| is_zfs) {
             let advice = "cannot be kept on ZFS, which reads and writes in threads of its own; leave it out";
             return Err(Refused::invalid("io_mbps", &mbps.to_string(), advice));
         }
-        match (VpsOption::disk_bytes(new), self.compute.room_in(place)) {
+        match (ServerOption::disk_bytes(new), self.compute.room_in(place)) {
             (Some(&disk), Some(room)) if room.total_bytes < disk => {
                 let [disk, total] = [disk, room.total_bytes].map(format_bytes);
                 Err(self.no_room_error(place, &format!("holds {total}, less than a disk of {disk}")))

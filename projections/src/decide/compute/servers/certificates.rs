@@ -5,14 +5,14 @@ use log_format::event::{
     AcmeSettings, CertificateChange, CertificateChanged, CertificateNamesGiven, Event, Privilege,
     Reachability, Subject,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::access::reach::allow;
 use crate::decide::access::values::check_email;
 use crate::decide::compute::command::CertificateCommand;
 use crate::decide::compute::networks::routing::HOOK_ADVICE;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::Server;
 use crate::decide::compute::state::certificates::{Certificate, is_among};
 use crate::decide::{Refused, SYSTEM, quoted};
 use crate::url::WebUrl;
@@ -82,7 +82,7 @@ impl<'a> Rules<'a> {
         };
         // A name that was taken away during its order must not get a key.
         let is_wanted = |server: &Option<Subject>, names: &[String]| {
-            let owner = |name: &String| Some(self.compute.certificate(name)?.server.map(|vps| vps.id));
+            let owner = |name: &String| Some(self.compute.certificate(name)?.server.map(|server| server.id));
             names.iter().all(|name| owner(name) == Some(server.as_ref().map(|own| own.id)))
         };
         match asked {
@@ -90,13 +90,13 @@ impl<'a> Rules<'a> {
                 self.require_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
             }
             CertificateCommand::GiveNames(partition, names) => self.give_names(partition, &names),
-            CertificateCommand::Add(name, vps) => self.add_certificate(plain_dns_name(&name), vps),
+            CertificateCommand::Add(name, server_id) => self.add_certificate(plain_dns_name(&name), server_id),
             CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
             CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
             CertificateCommand::Issued(own) => {
-                let server = own.server.as_ref().and_then(|server| self.compute.vps(server.id));
-                let is_foreign = |vps: &Vps| {
-                    own.names.iter().any(|name| self.compute.is_name_of_another(name, &vps.profile.partition))
+                let server = own.server.as_ref().and_then(|server| self.compute.server(server.id));
+                let is_foreign = |server: &Server| {
+                    own.names.iter().any(|name| self.compute.is_name_of_another(name, &server.profile.partition))
                 };
                 report(is_wanted(&own.server, &own.names) && !server.is_some_and(is_foreign), own.into())
             }
@@ -118,7 +118,7 @@ impl<'a> Rules<'a> {
             CertificateCommand::Failed(own) => report(is_wanted(&own.server, &own.names), own.into()),
             CertificateCommand::Installed(own) => {
                 let is_news = |known: Certificate<'_>| {
-                    known.server.is_some_and(|vps| vps.condition.1 == own.run)
+                    known.server.is_some_and(|server| server.condition.1 == own.run)
                         && known.installed() != Some(&own)
                 };
                 report(self.compute.certificate_of(own.subject.id).is_some_and(is_news), own.into())
@@ -164,8 +164,8 @@ impl<'a> Rules<'a> {
             .collect())
     }
 
-    fn add_certificate(&self, name: String, id: Option<VpsId>) -> Decided {
-        let server = id.map(|id| self.vps(id, Privilege::VpsEdit)).transpose()?;
+    fn add_certificate(&self, name: String, id: Option<ServerId>) -> Decided {
+        let server = id.map(|id| self.server(id, Privilege::ServerEdit)).transpose()?;
         if !is_dns_name(&name) {
             let advice = "is no name such as pbx.example.com; use no address and no wildcard, and xn-- for other letters";
             return Err(Refused::invalid("name", &name, advice));
@@ -182,10 +182,10 @@ impl<'a> Rules<'a> {
                 "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each",
             );
         }
-        if server.is_some_and(|vps| self.compute.is_name_of_another(&name, &vps.profile.partition)) {
+        if server.is_some_and(|server| self.compute.is_name_of_another(&name, &server.profile.partition)) {
             return missing(&foreign_name_text(&name));
         }
-        let is_own = |known: &Certificate<'_>| known.server.map(|vps| vps.id) == id;
+        let is_own = |known: &Certificate<'_>| known.server.map(|server| server.id) == id;
         let count: usize = self.compute.certificates().filter(is_own).map(|own| own.names.len()).sum();
         match self.compute.certificate(&name) {
             Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
@@ -202,15 +202,15 @@ impl<'a> Rules<'a> {
     fn change_certificate(&self, typed: &str, change: CertificateChange) -> Decided {
         let name = plain_dns_name(typed);
         let is_seen = |own: &Certificate<'_>| {
-            self.rights.reaches(own.server.map_or(SYSTEM, |vps| &vps.profile.partition))
+            self.rights.reaches(own.server.map_or(SYSTEM, |server| &server.profile.partition))
         };
         let known = self.compute.certificate(&name).filter(is_seen);
         let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;
-        self.rights.require(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::ServerEdit)?;
         self.certificate_changed(known.server, &name, change)
     }
 
-    fn certificate_changed(&self, server: Option<&'a Vps>, name: &str, change: CertificateChange) -> Decided {
+    fn certificate_changed(&self, server: Option<&'a Server>, name: &str, change: CertificateChange) -> Decided {
         let mut is_charged = false;
         if let Err(refusal) = self.require_all_names() {
             let partition = &server.ok_or(refusal)?.profile.partition;
@@ -230,7 +230,7 @@ impl<'a> Rules<'a> {
         }
         Ok(vec![
             CertificateChanged {
-                server: server.map(Vps::subject),
+                server: server.map(Server::subject),
                 name: name.to_owned(),
                 change,
                 is_charged,

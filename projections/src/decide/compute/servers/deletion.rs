@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use log_format::event::{
     Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
-    Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept, VpsPurged,
-    VpsRemoved, VpsSpec, VpsUndeleted,
+    Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, ServerAdded, ServerKept, ServerPurged,
+    ServerRemoved, ServerSpec, ServerUndeleted,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use super::lifecycle::MAX_SERVERS;
@@ -19,7 +19,7 @@ use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::kept::{CustomerStage, KeptServer};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Refused, SYSTEM};
 
 /// How long a deleted server or a removed customer can come back.
@@ -37,7 +37,7 @@ impl Job {
 impl Compute {
     /// Whether a deletion leaves nothing in its server's pool, so that an image can go whole.
     pub fn empties_image(&self, job: &Job) -> bool {
-        let mut points = job.vps().into_iter().flat_map(|id| self.points_of(id));
+        let mut points = job.server().into_iter().flat_map(|id| self.points_of(id));
         let is_read = |point: &RecoveryPoint| self.open_jobs().any(|other| other.source_point() == Some(point.id));
         job.work == JobKind::Delete
             && job.result_of(Step::Snapshot).is_none()
@@ -54,7 +54,7 @@ impl Compute {
     /// The removal of a volume for which a deleted server's return has to wait.
     fn awaited_for(&self, kept: &KeptServer) -> Option<&Leftover> {
         let host = self.point_of_kept(kept).map(|point| point.place.host);
-        self.leftovers.keys().filter(|own| own.vps == kept.vps.id).find(|own| {
+        self.leftovers.keys().filter(|own| own.server == kept.server.id).find(|own| {
             own.remains.kept_as() == Some(kept.point)
                 || (Some(own.place.host) == host && !matches!(own.remains, LeftoverKind::Snapshot(_)))
         })
@@ -62,16 +62,16 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn delete(&self, id: VpsId, is_purged: bool) -> Decided {
+    pub(in crate::decide::compute) fn delete(&self, id: ServerId, is_purged: bool) -> Decided {
         if let Some(kept) = self.compute.kept_server(id).filter(|_| is_purged) {
             return self.kept(id).and_then(|_| self.purge(kept, PurgeCause::Asked));
         }
-        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let server = self.server(id, Privilege::ServerEdit)?;
         let mut events =
-            self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
+            self.end_jobs_or_refuse(server, |job| job.run().is_some() || self.waits_for_ever(job))?;
+        events.extend(self.start(Some(server.subject()), server.place.clone(), JobKind::Delete)?);
         if !is_purged {
-            self.require_room_to_keep(vps)?;
+            self.require_room_to_keep(server)?;
             let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
             events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
         }
@@ -89,11 +89,11 @@ impl<'a> Rules<'a> {
         if problem.code == ProblemCode::Missing {
             return vec![JobPlanned { job: job.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
         }
-        let by_itself = job.subject.as_ref().filter(|vps| self.compute.removal_of(&vps.partition).is_none());
-        let Some(vps) = by_itself.filter(|_| problem.code == ProblemCode::NoSpace) else {
+        let by_itself = job.subject.as_ref().filter(|server| self.compute.removal_of(&server.partition).is_none());
+        let Some(server) = by_itself.filter(|_| problem.code == ProblemCode::NoSpace) else {
             return self.end(job, JobOutcome::Completed);
         };
-        let name = &vps.name;
+        let name = &server.name;
         let detail = format!(
             "{name} is not removed, since its pool has no room to keep its data for an undelete; make room, \
              or erase it for good with `palisade server remove {name} --purge`"
@@ -105,14 +105,14 @@ impl<'a> Rules<'a> {
     /// so the newer data on that host stays.
     pub(in crate::decide::compute) fn complete_deletion(
         &self,
-        (job, vps): (&Job, &Vps),
+        (job, server): (&Job, &Server),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
         let is_abandoned = matches!(job.step(), Some(Step::Stop | Step::Snapshot));
         #[cfg(bug = "dead_host_wipes")]
         let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
-        let last = self.last_point_of(job, vps);
+        let last = self.last_point_of(job, server);
         let has_own_data = job.keeps_deleted() && (is_abandoned || job.result_of(Step::Snapshot).is_some());
         let stays = |point: &&RecoveryPoint| match point.purpose {
             _ if last.as_ref().is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) => true,
@@ -125,54 +125,54 @@ impl<'a> Rules<'a> {
             | SnapshotPurpose::SentToSite(_)
             | SnapshotPurpose::Deleted => self.compute.is_unseen(point),
         };
-        leftovers.extend(self.compute.points_of(vps.id).iter().filter(|point| !stays(point)).map(snapshot));
+        leftovers.extend(self.compute.points_of(server.id).iter().filter(|point| !stays(point)).map(snapshot));
         leftovers.extend(job.step().map(|_| match is_abandoned {
-            true => leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())),
-            false => leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)),
+            true => leftover_in(&job.at, server.id, LeftoverKind::Diverged(job.epoch, job.point())),
+            false => leftover_in(&job.at, server.id, LeftoverKind::Volume(job.epoch)),
         }));
         let newest = has_own_data.then(|| job.point()).or(last.as_ref().map(|last| last.id));
         events.extend(last.map(|point| RecoveryPointKept { point }.into()));
         let until = self.now.clock.after(KEPT_FOR);
-        events.extend(newest.map(|point| VpsKept { subject: vps.subject(), point, until }.into()));
-        events.push(VpsRemoved { subject: vps.subject() }.into());
-        events.extend(self.pass_schedules_to_successor(vps));
-        events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
+        events.extend(newest.map(|point| ServerKept { subject: server.subject(), point, until }.into()));
+        events.push(ServerRemoved { subject: server.subject() }.into());
+        events.extend(self.pass_schedules_to_successor(server));
+        events.extend(self.unname_endpoints(server.profile.addresses().map(|own| own.address)));
     }
 
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.
-    fn last_point_of(&self, job: &Job, vps: &Vps) -> Option<RecoveryPoint> {
+    fn last_point_of(&self, job: &Job, server: &Server) -> Option<RecoveryPoint> {
         let purpose = job.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
         let Some(taken) = job.result_of(Step::Snapshot) else {
-            return self.compute.replicas(vps).next_back().map(|point| RecoveryPoint { purpose, ..point.clone() });
+            return self.compute.replicas(server).next_back().map(|point| RecoveryPoint { purpose, ..point.clone() });
         };
         let (place, taken_at) = (job.at.clone(), self.to_clock_time(taken.at));
         let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
         is_there.then(|| RecoveryPoint {
-            vps: vps.id,
+            server: server.id,
             id: job.point(),
             place,
             purpose,
             taken_at,
-            profile: vps.profile.clone(),
+            profile: server.profile.clone(),
         })
     }
 
-    fn kept(&self, id: VpsId) -> Result<&'a KeptServer, Refused> {
+    fn kept(&self, id: ServerId) -> Result<&'a KeptServer, Refused> {
         let kept =
-            self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.vps.profile.partition));
+            self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.server.profile.partition));
         let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
-        self.rights.require(Privilege::VpsEdit).map(|()| kept)
+        self.rights.require(Privilege::ServerEdit).map(|()| kept)
     }
 
     /// `is_on`: whether it starts; `None`: if it was switched on.
     pub(in crate::decide::compute) fn undelete(
         &self,
-        id: VpsId,
+        id: ServerId,
         name: Option<String>,
         is_on: Option<bool>,
     ) -> Decided {
         let kept = self.kept(id)?;
-        let (point, then) = (self.point_to_return_from(kept)?, &kept.vps.profile);
+        let (point, then) = (self.point_to_return_from(kept)?, &kept.server.profile);
         let name = name.unwrap_or_else(|| then.name.clone());
         if self.compute.named(&name).is_some() {
             let detail =
@@ -186,7 +186,7 @@ impl<'a> Rules<'a> {
             return self.restore(NewRestore { point, name, card, with_trunks: false, partition: None });
         }
         self.check_name_is_free(&name)?;
-        let old = self.compute.with_own_networks(VpsSpec { name, ..then.clone() });
+        let old = self.compute.with_own_networks(ServerSpec { name, ..then.clone() });
         let mut profile = match card {
             Some(card) => self.spec_with_copied_cards(&old, &card, OldAddresses::KeptIfFree)?,
             None => old,
@@ -197,11 +197,11 @@ impl<'a> Rules<'a> {
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, Some(id));
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
-        let is_on = is_on.unwrap_or(kept.vps.is_on);
+        let is_on = is_on.unwrap_or(kept.server.is_on);
         let brought = self.bring_reachability((id, &profile), then, Origin::Log);
         let mut events = vec![
-            VpsAdded { vps: id, profile, place: place.clone(), is_on }.into(),
-            VpsUndeleted { subject: subject.clone(), epoch: kept.vps.epoch.next() }.into(),
+            ServerAdded { server: id, profile, place: place.clone(), is_on }.into(),
+            ServerUndeleted { subject: subject.clone(), epoch: kept.server.epoch.next() }.into(),
         ];
         events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: point.id })?);
         events.extend(self.list_in_schedules_again(id));
@@ -210,8 +210,8 @@ impl<'a> Rules<'a> {
     }
 
     fn point_to_return_from(&self, kept: &KeptServer) -> Result<&'a RecoveryPoint, Refused> {
-        let (name, point) = (&kept.vps.profile.name, self.compute.point_of_kept(kept));
-        if let Some(customer) = self.compute.removed_owner_of(kept.vps.id) {
+        let (name, point) = (&kept.server.profile.name, self.compute.point_of_kept(kept));
+        if let Some(customer) = self.compute.removed_owner_of(kept.server.id) {
             let name = &customer.name;
             let detail = format!(
                 "that is a server of the removed customer {name}; run `palisade customer undelete {name}`"
@@ -235,10 +235,10 @@ impl<'a> Rules<'a> {
     }
 
     /// The end of an undelete.
-    pub(in crate::decide::compute) fn complete_undelete(&self, vps: &Vps, leftovers: &mut Vec<Leftover>) {
-        let Some(kept) = self.compute.kept.servers.get(&vps.id) else { return };
+    pub(in crate::decide::compute) fn complete_undelete(&self, server: &Server, leftovers: &mut Vec<Leftover>) {
+        let Some(kept) = self.compute.kept.servers.get(&server.id) else { return };
         let is_spent = |point: &&RecoveryPoint| point.purpose == SnapshotPurpose::Deleted || point.id == kept.point;
-        let spent = self.compute.points_of(vps.id).iter().filter(is_spent);
+        let spent = self.compute.points_of(server.id).iter().filter(is_spent);
         leftovers.extend(spent.filter(|point| !self.is_read_by_others(point)).map(snapshot));
     }
 
@@ -249,11 +249,11 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn purge(&self, kept: &KeptServer, cause: PurgeCause) -> Decided {
-        let (id, compute) = (kept.vps.id, self.compute);
+        let (id, compute) = (kept.server.id, self.compute);
         let (gone, rest): (Vec<_>, Vec<_>) =
             compute.points_of(id).iter().partition(|point| compute.is_kept_for_undelete(point));
         if gone.iter().any(|point| self.is_used_by_open_job(point)) {
-            return Err(Refused::InUse(kept.vps.profile.name.clone(), "tasks at work"));
+            return Err(Refused::InUse(kept.server.profile.name.clone(), "tasks at work"));
         }
         // A full Ceph takes no write, not even one that removes a snapshot.
         let is_stuck = |place: &&PoolRef| {
@@ -263,9 +263,9 @@ impl<'a> Rules<'a> {
                 && rest.iter().all(|point| point.place != **place)
         };
         let whole = gone.iter().map(|point| &point.place).find(is_stuck);
-        let whole = whole.map(|place| leftover_in(place, id, LeftoverKind::Image(kept.vps.epoch, None)));
+        let whole = whole.map(|place| leftover_in(place, id, LeftoverKind::Image(kept.server.epoch, None)));
         let leftovers = gone.into_iter().map(snapshot).chain(whole).collect();
-        let purged = VpsPurged { subject: kept.vps.subject(), cause };
+        let purged = ServerPurged { subject: kept.server.subject(), cause };
         Ok([vec![purged.into()], self.mark_for_removal(None, leftovers)].concat())
     }
 
@@ -281,13 +281,13 @@ impl<'a> Rules<'a> {
     }
 
     /// What is kept stays until its date, so a further deletion is refused when too much is kept.
-    fn require_room_to_keep(&self, vps: &Vps) -> Result<(), Refused> {
-        let partition = &vps.profile.partition;
+    fn require_room_to_keep(&self, server: &Server) -> Result<(), Refused> {
+        let partition = &server.profile.partition;
         // The removal of a customer has promised to keep all his servers.
         if self.compute.removal_of(partition).is_some() {
             return Ok(());
         }
-        let of_customer = self.compute.kept_servers().filter(|kept| kept.vps.profile.partition == *partition);
+        let of_customer = self.compute.kept_servers().filter(|kept| kept.server.profile.partition == *partition);
         let what = if partition != SYSTEM && MAX_KEPT_OF_CUSTOMER <= of_customer.count() {
             format!("{partition} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
         } else if MAX_SERVERS <= self.compute.kept.servers.len() {

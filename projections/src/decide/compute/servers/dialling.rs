@@ -3,10 +3,10 @@
 use log_format::event::{
     Country, Dialling, DiallingLearned, Event, HomeCountrySet, Privilege, TrunkPrefixes,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// Where a server's home country comes from. The first that has one decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,41 +40,41 @@ impl Compute {
     }
 
     /// A server's home, and where that comes from.
-    pub fn home(&self, vps: &Vps) -> Option<(Country, HomeSource)> {
-        let set = vps.profile.home_country().map(|country| (country, HomeSource::Server));
-        set.or_else(|| self.inherited_home(vps))
+    pub fn home(&self, server: &Server) -> Option<(Country, HomeSource)> {
+        let set = server.profile.home_country().map(|country| (country, HomeSource::Server));
+        set.or_else(|| self.inherited_home(server))
     }
 
     /// The country in which a server's calls are domestic.
-    pub fn home_country(&self, vps: &Vps) -> Option<Country> {
-        self.home(vps).map(|(country, _)| country)
+    pub fn home_country(&self, server: &Server) -> Option<Country> {
+        self.home(server).map(|(country, _)| country)
     }
 
     /// The home of a server that has no setting of its own.
-    pub(super) fn inherited_home(&self, vps: &Vps) -> Option<(Country, HomeSource)> {
+    pub(super) fn inherited_home(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let homes = [
-            (self.home_of(Some(&vps.profile.partition)), HomeSource::Customer),
-            (self.dialling(vps.id).and_then(|dialling| dialling.home), HomeSource::Learned),
+            (self.home_of(Some(&server.profile.partition)), HomeSource::Customer),
+            (self.dialling(server.id).and_then(|dialling| dialling.home), HomeSource::Learned),
             (self.home_of(None), HomeSource::Cluster),
         ];
         homes.into_iter().find_map(|(country, source)| Some((country?, source)))
     }
 
     /// What its hosts have learned of a server's numbers.
-    pub fn dialling(&self, vps: VpsId) -> Option<&Dialling> {
-        self.service_facts.get(&vps).map(|facts| &facts.dialling)
+    pub fn dialling(&self, server: ServerId) -> Option<&Dialling> {
+        self.service_facts.get(&server).map(|facts| &facts.dialling)
     }
 
     /// The same, if domestic calls have confirmed it for the server's present home.
-    pub fn confirmed_dialling(&self, vps: &Vps) -> Option<&Dialling> {
-        let home = self.home_country(vps)?;
-        self.dialling(vps.id).filter(|dialling| dialling.confirmed_in == Some(home))
+    pub fn confirmed_dialling(&self, server: &Server) -> Option<&Dialling> {
+        let home = self.home_country(server)?;
+        self.dialling(server.id).filter(|dialling| dialling.confirmed_in == Some(home))
     }
 
     /// The prefixes of a server's trunks that were set or learned, sorted.
-    pub fn trunk_prefixes(&self, vps: &Vps) -> Vec<String> {
-        let learned = self.confirmed_dialling(vps).into_iter().flat_map(|dialling| &dialling.prefixes);
-        let mut all = Vec::from_iter(learned.chain(vps.profile.trunk_prefixes()).cloned());
+    pub fn trunk_prefixes(&self, server: &Server) -> Vec<String> {
+        let learned = self.confirmed_dialling(server).into_iter().flat_map(|dialling| &dialling.prefixes);
+        let mut all = Vec::from_iter(learned.chain(server.profile.trunk_prefixes()).cloned());
         all.retain(|prefix| !prefix.is_empty());
         all.sort();
         all.dedup();
@@ -84,20 +84,20 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_dialling(&mut self, learned: &DiallingLearned) {
         let id = learned.subject.id;
         let format = |compute: &Self| {
-            compute.vps(id).map(|vps| (compute.home_country(vps), compute.trunk_prefixes(vps)))
+            compute.server(id).map(|server| (compute.home_country(server), compute.trunk_prefixes(server)))
         };
         let before = format(self);
         self.service_facts.entry(id).or_default().dialling = learned.dialling.clone();
         if format(self) != before {
-            self.renew_toll_filters(|vps| vps.id == id);
+            self.renew_toll_filters(|server| server.id == id);
         }
     }
 
     pub(in crate::decide::compute) fn apply_home(&mut self, set: &HomeCountrySet) {
         self.homes.remove(&set.partition);
         self.homes.extend(set.country.map(|country| (set.partition.clone(), country)));
-        self.renew_toll_filters(|vps| {
-            set.partition.as_ref().is_none_or(|name| *name == vps.profile.partition)
+        self.renew_toll_filters(|server| {
+            set.partition.as_ref().is_none_or(|name| *name == server.profile.partition)
         });
     }
 }
@@ -105,13 +105,13 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn record_dialling(
         &self,
-        id: VpsId,
+        id: ServerId,
         dialling: Dialling,
     ) -> Option<Vec<Event>> {
         let is_news = self.compute.dialling(id).is_none_or(|known| known.at < dialling.at);
         let is_sound = TrunkPrefixes::are_sound(&dialling.prefixes) && self.compute.keeps_toll_stops();
-        let vps = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
-        Some(vec![DiallingLearned { subject: vps.subject(), dialling }.into()])
+        let server = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
+        Some(vec![DiallingLearned { subject: server.subject(), dialling }.into()])
     }
 
     pub(in crate::decide::compute) fn set_home(&self, set: HomeCountrySet) -> Decided {

@@ -1,7 +1,7 @@
 //! The rule for entering a virtual server: with a command, a shell, or a copy of files.
 
-use log_format::event::{EngineKind, GuestAccess, Privilege, VpsEntered};
-use log_format::ids::VpsId;
+use log_format::event::{EngineKind, GuestAccess, Privilege, ServerEntered};
+use log_format::ids::ServerId;
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -12,19 +12,19 @@ const LONGEST_PATH: usize = 4_095;
 
 impl Rules<'_> {
     /// The event that puts an access into the audit log. The API opens the session only after it.
-    pub(in crate::decide::compute) fn enter(&self, id: VpsId, access: GuestAccess) -> Decided {
+    pub(in crate::decide::compute) fn enter(&self, id: ServerId, access: GuestAccess) -> Decided {
         let (subject, engine) = if let GuestAccess::Download { point: Some(point), .. }
         | GuestAccess::Export(Some(point)) = access
         {
             // A backup can be read after its server was deleted.
-            let point = Some(self.point(point)?).filter(|point| point.vps == id);
+            let point = Some(self.point(point)?).filter(|point| point.server == id);
             let point = point.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-            self.rights.require(Privilege::VpsEnter)?;
+            self.rights.require(Privilege::ServerEnter)?;
             (self.compute.subject_of(point), point.profile.engine)
         } else {
-            let vps = self.vps(id, Privilege::VpsEnter)?;
-            self.refuse_if_busy(vps, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
-            (vps.subject(), vps.profile.engine)
+            let server = self.server(id, Privilege::ServerEnter)?;
+            self.refuse_if_busy(server, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
+            (server.subject(), server.profile.engine)
         };
         // What a shell is for a container, the serial console is for a machine.
         let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
@@ -32,7 +32,7 @@ impl Rules<'_> {
         Self::check_engine(&subject.name, engine, &access)?;
         check_access(&access)?;
         let is_export = matches!(access, GuestAccess::Export(_));
-        let mut events = vec![VpsEntered { subject: subject.clone(), access }.into()];
+        let mut events = vec![ServerEntered { subject: subject.clone(), access }.into()];
         if is_export {
             events.extend(self.compute.keys_copied(subject, engine, self.now.clock));
         }

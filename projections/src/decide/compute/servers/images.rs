@@ -3,7 +3,7 @@
 use engine_protocol::ServerSource;
 use log_format::event::{
     EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
-    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, StoreKind, VpsOption, VpsSpec,
+    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, StoreKind, ServerOption, ServerSpec,
 };
 use log_format::ids::{HostId, ImageId};
 
@@ -117,15 +117,15 @@ impl<'a> Rules<'a> {
         original: ServerSource,
         pool: Option<String>,
     ) -> Result<(String, HostId, Option<String>), Refused> {
-        let vps = self.vps(original.0, Privilege::VpsEnter)?;
-        if vps.profile.engine != EngineKind::Lxc {
+        let server = self.server(original.0, Privilege::ServerEnter)?;
+        if server.profile.engine != EngineKind::Lxc {
             let advice =
                 "is a virtual machine, and only a container becomes an image; use `palisade server clone`";
-            return Err(Refused::invalid("from_server", &vps.profile.name, advice));
+            return Err(Refused::invalid("from_server", &server.profile.name, advice));
         }
-        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-        let own = (!self.compute.is_shared(&vps.place)).then(|| vps.place.pool.clone());
-        Ok((original.named(&vps.profile.name), vps.place.host, pool.or(own)))
+        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        let own = (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
+        Ok((original.named(&server.profile.name), server.place.host, pool.or(own)))
     }
 
     pub(in crate::decide::compute) fn offer_image(&self, name: &str, offer: ImageOffer) -> Decided {
@@ -184,15 +184,15 @@ impl<'a> Rules<'a> {
     pub(super) fn iso_option(
         &self,
         source: &Source,
-        profile: &VpsSpec,
-        options: &[VpsOption],
-    ) -> Result<Option<VpsOption>, Refused> {
-        let advice = match VpsOption::disk_bytes(options) {
+        profile: &ServerSpec,
+        options: &[ServerOption],
+    ) -> Result<Option<ServerOption>, Refused> {
+        let advice = match ServerOption::disk_bytes(options) {
             _ if !self.compute.is_iso(source) => return Ok(None),
             None if profile.engine == EngineKind::Qemu => {
                 "needs an empty disk to install on; add its size, such as --disk 20G"
             }
-            Some(_) | None => return Ok(Some(VpsOption::Iso(profile.origin.clone()))),
+            Some(_) | None => return Ok(Some(ServerOption::Iso(profile.origin.clone()))),
         };
         Err(Refused::invalid("iso", &profile.origin, advice))
     }
@@ -251,6 +251,6 @@ fn engine_for(source: &str) -> EngineKind {
 }
 
 fn image_leftover(place: &PoolRef, image: ImageId) -> Leftover {
-    let (vps, point) = image.snapshot();
-    leftover_in(place, vps, LeftoverKind::Snapshot(point))
+    let (server, point) = image.snapshot();
+    leftover_in(place, server, LeftoverKind::Snapshot(point))
 }

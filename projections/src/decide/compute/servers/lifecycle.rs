@@ -2,18 +2,18 @@
 
 use log_format::event::{
     AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules,
-    RecoveryPoint, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, VpsAdded, VpsChanged,
-    VpsOption, VpsPowerSet, VpsSpec,
+    RecoveryPoint, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, ServerAdded, ServerChanged,
+    ServerOption, ServerPowerSet, ServerSpec,
 };
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::placement::Requirements;
-use crate::decide::compute::command::{NewClone, NewRestore, NewVps, NicRequest, SealedSetup, VpsChange};
+use crate::decide::compute::command::{NewClone, NewRestore, NewServer, NicRequest, SealedSetup, ServerChange};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Vps, VpsState};
+use crate::decide::compute::state::{Server, ServerPhase};
 use crate::decide::compute::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_image_source, check_name, checked_grace, checked_memory,
     checked_rules,
@@ -26,12 +26,12 @@ pub(in crate::decide::compute) const MAX_SERVERS: usize = 3_000;
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn create(
         &self,
-        new: NewVps,
-        options: Vec<VpsOption>,
+        new: NewServer,
+        options: Vec<ServerOption>,
         setup: Option<SealedSetup>,
         is_anywhere: bool,
     ) -> Decided {
-        self.rights.require(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::ServerEdit)?;
         self.check_new_name(&new.name)?;
         let partition = new.partition.clone().unwrap_or_else(|| self.usual_partition().to_owned());
         self.check_partition(&partition)?;
@@ -40,7 +40,7 @@ impl<'a> Rules<'a> {
         if !self.compute.is_iso(&new.source) {
             check_root_access(&new, &origin, setup.as_ref())?;
         }
-        let mut profile = VpsSpec {
+        let mut profile = ServerSpec {
             nics: Vec::new(),
             name: new.name,
             partition,
@@ -54,9 +54,9 @@ impl<'a> Rules<'a> {
             options: Vec::new(),
         };
         self.give_first_address(&mut profile, &new.card)?;
-        profile.set(VpsOption::AddressFilter(AddressFilter::On));
+        profile.set(ServerOption::AddressFilter(AddressFilter::On));
         if self.compute.is_made_from_server(&new.source) {
-            profile.set(VpsOption::Trunks(Trunks::Off));
+            profile.set(ServerOption::Trunks(Trunks::Off));
         }
         self.compute.restart_template_when_silent(&mut profile);
         self.compute.close_ports_of_template(&mut profile, &new.source);
@@ -98,7 +98,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Returns the name or the path under which a new server's source is shown.
-    fn checked_source(&self, new: &NewVps, engine: EngineKind, partition: &str) -> Result<String, Refused> {
+    fn checked_source(&self, new: &NewServer, engine: EngineKind, partition: &str) -> Result<String, Refused> {
         match &new.source {
             Source::Template(name) => check_name("template", name).map(|()| name.clone()),
             Source::Image(path) => {
@@ -115,12 +115,12 @@ impl<'a> Rules<'a> {
         }
     }
 
-    pub(in crate::decide::compute) fn clone_vps(&self, new: NewClone) -> Decided {
+    pub(in crate::decide::compute) fn clone_server(&self, new: NewClone) -> Decided {
         let NewClone { original, name, card, replicate, exclusion, is_on, with_trunks } = new;
-        let original = self.vps(original, Privilege::VpsEdit)?;
+        let original = self.server(original, Privilege::ServerEdit)?;
         self.check_new_name(&name)?;
         self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-        let renamed = VpsSpec { name, exclusion, ..original.profile.clone() };
+        let renamed = ServerSpec { name, exclusion, ..original.profile.clone() };
         let mut profile = self.spec_with_copied_cards(&renamed, &card, OldAddresses::Replaced)?;
         self.compute.set_apart(&mut profile, original.id, with_trunks);
 
@@ -128,7 +128,7 @@ impl<'a> Rules<'a> {
             original.place.host,
             Requirements { pool: Some(&original.place.pool), ..Requirements::with_capacity(&profile) },
         )?;
-        let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
+        let clone = Server { id: self.new_id(), profile: profile.clone(), ..original.clone() };
         let mut events = self.add_server(
             profile,
             original.place.clone(),
@@ -143,15 +143,15 @@ impl<'a> Rules<'a> {
     }
 
     /// Adds a server to a replication job, unless the job already selects it.
-    fn add_to_replication_job(&self, name: &str, vps: &Vps) -> Decided {
+    fn add_to_replication_job(&self, name: &str, server: &Server) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
         let advice = "is no replication job; `palisade replication list` shows them";
         let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
         let mut schedule = plan.schedule.clone();
         match &mut schedule.selection {
-            _ if plan.selects(vps) => return Ok(Vec::new()),
-            Selection::Listed(servers) => servers.push(vps.id),
+            _ if plan.selects(server) => return Ok(Vec::new()),
+            Selection::Listed(servers) => servers.push(server.id),
             Selection::All | Selection::Partition(_) => {
                 return Err(Refused::invalid(
                     "replicate",
@@ -166,36 +166,36 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn restore(&self, new: NewRestore) -> Decided {
         let NewRestore { point, name, card, with_trunks, partition } = new;
         let point = self.point(point)?;
-        self.rights.require(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::ServerEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
         let partition = partition.unwrap_or_else(|| point.profile.partition.clone());
         if partition != point.profile.partition {
             self.require_right_to_hand_over(&partition)?;
         }
-        let mut then = VpsSpec { partition, ..point.profile.clone() };
+        let mut then = ServerSpec { partition, ..point.profile.clone() };
         if self.compute.facts(point).is_some_and(|facts| facts.is_found) {
-            then = self.admitted(&then, Some(point.vps))?;
+            then = self.admitted(&then, Some(point.server))?;
         }
-        let old = VpsSpec { name, ..then.clone() };
+        let old = ServerSpec { name, ..then.clone() };
         let mut profile = match card {
             Some(card) => self.spec_with_copied_cards(
                 &self.compute.with_own_networks(old),
                 &card,
                 OldAddresses::KeptIfFree,
             )?,
-            None => VpsSpec { nics: Vec::new(), ..old },
+            None => ServerSpec { nics: Vec::new(), ..old },
         };
-        let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
+        let present = self.compute.server(point.server).map(|server| &server.profile);
         profile.options = self.restored_options(&then, present);
         self.compute.keep_latest_ports(&mut profile, point);
-        self.compute.spare_unseen_original(&mut profile, point.vps);
-        self.compute.set_apart(&mut profile, point.vps, with_trunks);
+        self.compute.spare_unseen_original(&mut profile, point.server);
+        self.compute.set_apart(&mut profile, point.server, with_trunks);
         let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         if profile.partition != point.profile.partition {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
-        self.add_customers_limits(&mut profile, &place, Some(point.vps));
+        self.add_customers_limits(&mut profile, &place, Some(point.server));
         let brought =
             self.bring_reachability((self.new_id(), &profile), &point.profile, self.origin_of(point));
         let exposed = if profile.engine == EngineKind::Qemu && profile.partition != point.profile.partition {
@@ -204,7 +204,7 @@ impl<'a> Rules<'a> {
             None
         };
         let added =
-            self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })?;
+            self.add_server(profile, place, true, JobKind::Restore { of: point.server, point: point.id })?;
         Ok([added, brought, Vec::from_iter(exposed)].concat())
     }
 
@@ -241,7 +241,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
         check_name("name", name)?;
         // A deleted server with backups keeps its name, against callers who cannot restore it.
-        let is_foreign = |id: &VpsId| {
+        let is_foreign = |id: &ServerId| {
             let last =
                 self.compute.points_of(*id).iter().rfind(|point| !self.compute.is_kept_for_undelete(point));
             last.is_some_and(|point| !self.rights.reaches(&point.profile.partition))
@@ -254,8 +254,8 @@ impl<'a> Rules<'a> {
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn new_id(&self) -> VpsId {
-        VpsId::new(self.unique_bytes(b"vps"))
+    pub(in crate::decide::compute) fn new_id(&self) -> ServerId {
+        ServerId::new(self.unique_bytes(b"vps"))
     }
 
     pub(in crate::decide::compute) fn require_room_for_server(&self) -> Result<(), Refused> {
@@ -267,7 +267,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn add_server(
         &self,
-        mut profile: VpsSpec,
+        mut profile: ServerSpec,
         place: PoolRef,
         is_on: bool,
         work: JobKind,
@@ -278,18 +278,18 @@ impl<'a> Rules<'a> {
         self.add_customers_limits(&mut profile, &place, None);
         let subject =
             Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
-        let added = VpsAdded { vps: subject.id, profile, place: place.clone(), is_on };
+        let added = ServerAdded { server: subject.id, profile, place: place.clone(), is_on };
         Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
     }
 
     pub(in crate::decide::compute) fn change(
         &self,
-        id: VpsId,
-        change: VpsChange,
-        options: Vec<VpsOption>,
+        id: ServerId,
+        change: ServerChange,
+        options: Vec<ServerOption>,
     ) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
-        let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
+        let server = self.server(id, Privilege::ServerEdit)?;
+        let (before, mut after) = (server.profile.clone(), server.profile.clone());
         if let Some(name) = change.name.filter(|name| *name != before.name) {
             self.check_name_is_free(&name)?;
             after.name = name;
@@ -298,19 +298,19 @@ impl<'a> Rules<'a> {
             self.set_mac(&mut after, id, mac)?;
         }
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
-        self.require_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
+        self.require_memory(server.place.host, after.memory_bytes, before.memory_bytes)?;
         let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
-        self.settle_tolls(vps, &mut after)?;
+        self.settle_tolls(server, &mut after)?;
         if Requirements::of(&after).cpu_model != Requirements::of(&before).cpu_model {
-            self.require_cpu_model(vps.place.host, Requirements::of(&after).cpu_model)?;
+            self.require_cpu_model(server.place.host, Requirements::of(&after).cpu_model)?;
         }
         if after.apart_from().contains(&id) || after.together_with().contains(&id) {
             return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));
         }
         self.check_allowed_addresses(Some(&before), &after)?;
         let new = after.options.iter().filter(|option| !before.options.contains(option));
-        self.check_limits_in_pool(&vps.place, &Vec::from_iter(new.cloned()))?;
+        self.check_limits_in_pool(&server.place, &Vec::from_iter(new.cloned()))?;
         after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
         after.exclusion = change.exclusion.unwrap_or(before.exclusion);
         if let Some(rules) = change.rules {
@@ -319,8 +319,8 @@ impl<'a> Rules<'a> {
             self.rights.require(Privilege::SettingsEdit)?;
             after.rules = checked_rules(rules)?;
         }
-        let state = self.compute.state_of(vps);
-        let is_running = state == VpsState::Running;
+        let state = self.compute.state_of(server);
+        let is_running = state == ServerPhase::Running;
         let is_live =
             change.is_live && change.mac.is_some() && is_running && before.engine == EngineKind::Lxc;
         if after == before && !is_live {
@@ -328,9 +328,9 @@ impl<'a> Rules<'a> {
         }
         // A server that is still being created has no named endpoints yet; its job names them at
         // its end.
-        let is_renamed = after.name != before.name && state != VpsState::Creating;
+        let is_renamed = after.name != before.name && state != ServerPhase::Creating;
         let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
-        Ok([VpsChanged { vps: id, after, before, is_live }.into()]
+        Ok([ServerChanged { server: id, after, before, is_live }.into()]
             .into_iter()
             .chain(named)
             .chain(imposed)
@@ -338,7 +338,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Gives the primary card a MAC address.
-    fn set_mac(&self, spec: &mut VpsSpec, id: VpsId, mac: Mac) -> Result<(), Refused> {
+    fn set_mac(&self, spec: &mut ServerSpec, id: ServerId, mac: Mac) -> Result<(), Refused> {
         let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
         let network = self.compute.networks_of(spec).next();
         if let Some(network) = network.filter(|_| spec.nics.first().is_some_and(|card| card.mac != mac)) {
@@ -357,55 +357,55 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn set_power(
         &self,
-        id: VpsId,
+        id: ServerId,
         is_on: bool,
         grace: Option<u32>,
     ) -> Decided {
-        let vps = self.vps(id, Privilege::VpsOperate)?;
+        let server = self.server(id, Privilege::ServerOperate)?;
         let usual =
-            if self.is_provider() { self.compute.grace_for_provider(vps) } else { vps.profile.grace_seconds };
+            if self.is_provider() { self.compute.grace_for_provider(server) } else { server.profile.grace_seconds };
         let grace_seconds = grace.map_or(Ok(usual), checked_grace)?;
         if is_on {
-            self.refuse_if_at_site(vps)?;
+            self.refuse_if_at_site(server)?;
         } else if let Some(away) = self.compute.taken_over_by(id).filter(|away| !away.is_off) {
-            let detail = format!("the site {} runs {}; stop it there", away.site, vps.profile.name);
+            let detail = format!("the site {} runs {}; stop it there", away.site, server.profile.name);
             return Err(Refused::Conflict("taken_over", detail));
         }
-        let state = self.compute.state_of(vps);
-        if state == VpsState::Deleting {
-            self.refuse_if_busy(vps, Job::controls_start_and_stop)?;
+        let state = self.compute.state_of(server);
+        if state == ServerPhase::Deleting {
+            self.refuse_if_busy(server, Job::controls_start_and_stop)?;
         }
-        let wanted = if is_on { VpsState::Running } else { VpsState::Stopped };
+        let wanted = if is_on { ServerPhase::Running } else { ServerPhase::Stopped };
         let is_so = state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
         let ended = if is_on { self.cancel_waiting_stop(id) } else { Vec::new() };
-        let set = (!is_so).then(|| VpsPowerSet { subject: vps.subject(), is_on, grace_seconds }.into());
+        let set = (!is_so).then(|| ServerPowerSet { subject: server.subject(), is_on, grace_seconds }.into());
         Ok(ended.into_iter().chain(set).collect())
     }
 
     /// The newer order counts, so a start or a restart ends a stop that waits for a moment without
     /// a call.
-    fn cancel_waiting_stop(&self, id: VpsId) -> Vec<Event> {
+    fn cancel_waiting_stop(&self, id: ServerId) -> Vec<Event> {
         let waiting = self.compute.waiting_stops(id);
         waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect()
     }
 
     /// Starts a job that stops a server, whose host then starts it again. A server that is switched
     /// off is only started.
-    pub(in crate::decide::compute) fn restart(&self, id: VpsId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsOperate)?;
-        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-        if !vps.is_on {
+    pub(in crate::decide::compute) fn restart(&self, id: ServerId) -> Decided {
+        let server = self.server(id, Privilege::ServerOperate)?;
+        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        if !server.is_on {
             return self.set_power(id, true, None);
         }
-        self.require_active_host(vps.place.host)?;
-        if self.compute.pool_broken_since(&vps.place).is_some() {
-            let (name, pool) = (&vps.profile.name, &vps.place.pool);
+        self.require_active_host(server.place.host)?;
+        if self.compute.pool_broken_since(&server.place).is_some() {
+            let (name, pool) = (&server.profile.name, &server.place.pool);
             let detail = format!(
                 "{name} would not start again while its pool {pool} takes no writes; see `palisade alerts`"
             );
             return Err(Refused::Conflict("host_not_ready", detail));
         }
-        let started = self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)?;
+        let started = self.start(Some(server.subject()), server.place.clone(), JobKind::Restart)?;
         // A restart that still waits for a gap would be a second one.
         let waiting = self.jobs_on(id).filter(|job| job.work == JobKind::Restart && job.awaits_idle());
         let replaced = waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect();
@@ -418,10 +418,10 @@ impl<'a> Rules<'a> {
     }
 
     /// The open jobs that use a server's volume.
-    pub(in crate::decide::compute) fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
+    pub(in crate::decide::compute) fn jobs_on(&self, server: ServerId) -> impl Iterator<Item = &'a Job> {
         let uses_volume = move |job: &&Job| match job.work {
             JobKind::RestoreTest { .. } => false,
-            JobKind::Clone { original } if original == vps => true,
+            JobKind::Clone { original } if original == server => true,
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
             | JobKind::Create { .. }
@@ -439,7 +439,7 @@ impl<'a> Rules<'a> {
             | JobKind::AdoptPool(_)
             | JobKind::Tidy(_)
             | JobKind::Update { .. }
-            | JobKind::Restart => job.vps() == Some(vps),
+            | JobKind::Restart => job.server() == Some(server),
         };
         self.compute.open_jobs().filter(uses_volume)
     }
@@ -447,32 +447,32 @@ impl<'a> Rules<'a> {
     /// Refuses while a job that matches `is_in_the_way` is running on the server.
     pub(in crate::decide::compute) fn refuse_if_busy(
         &self,
-        vps: &Vps,
+        server: &Server,
         is_in_the_way: impl Fn(&Job) -> bool,
     ) -> Result<(), Refused> {
-        let own = |job: &&Job| is_in_the_way(job) && job.vps() == Some(vps.id);
-        self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(server_busy_error(vps, job)))
+        let own = |job: &&Job| is_in_the_way(job) && job.server() == Some(server.id);
+        self.jobs_on(server.id).find(own).map_or(Ok(()), |job| Err(server_busy_error(server, job)))
     }
 
     /// Ends the server's jobs that match `gives_way`, or refuses if it has any other job.
     pub(in crate::decide::compute) fn end_jobs_or_refuse(
         &self,
-        vps: &Vps,
+        server: &Server,
         gives_way: impl Fn(&Job) -> bool,
     ) -> Decided {
-        if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
-            return Err(server_busy_error(vps, job));
+        if let Some(job) = self.jobs_on(server.id).find(|job| !gives_way(job)) {
+            return Err(server_busy_error(server, job));
         }
         let ending = |job: &Job| {
             if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.actor()) }
         };
-        Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, ending(job))).collect())
+        Ok(self.jobs_on(server.id).flat_map(|job| self.end(job, ending(job))).collect())
     }
 }
 
 /// Refuses a container from an image into which root could sign in only with the image's own
 /// password.
-fn check_root_access(new: &NewVps, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
+fn check_root_access(new: &NewServer, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
     let has_own_access = new.password.is_some() || setup.is_some_and(|setup| setup.has_ssh_key);
     match (new.engine, &new.source) {
         (None | Some(EngineKind::Lxc), Source::Image(_) | Source::Added(_)) if !has_own_access => {
@@ -484,8 +484,8 @@ fn check_root_access(new: &NewVps, origin: &str, setup: Option<&SealedSetup>) ->
     }
 }
 
-fn server_busy_error(vps: &Vps, job: &Job) -> Refused {
-    let (name, work, id) = (&vps.profile.name, job.work.name(), job.id.to_string());
+fn server_busy_error(server: &Server, job: &Job) -> Refused {
+    let (name, work, id) = (&server.profile.name, job.work.name(), job.id.to_string());
     let id = id.get(..8).unwrap_or_default();
     Refused::Conflict(
         "vps_busy",

@@ -4,7 +4,7 @@ use engine_protocol::format_bytes;
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, ReplicationInterval, Cpus, DEFAULT_PROCESSES,
     EngineKind, Mac, OtherServers, Privilege, Reachability, HealthCheckSetting, TollStop, TrunkPrefixes, Trunks,
-    VpsOption, VpsSpec,
+    ServerOption, ServerSpec,
 };
 
 use super::certificates::is_dns_name;
@@ -35,17 +35,17 @@ impl Rules<'_> {
     /// Sets options, if the server can have them and the caller may set them.
     pub(in crate::decide::compute) fn set_options(
         &self,
-        spec: &mut VpsSpec,
-        options: Vec<VpsOption>,
+        spec: &mut ServerSpec,
+        options: Vec<ServerOption>,
     ) -> Result<(), Refused> {
         for option in options.into_iter().map(normalised) {
             check_option(&option, spec.engine)?;
             self.check_disk_of_machine(spec, &option)?;
             self.refuse_lifted_disk_limit(spec, &option)?;
             self.check_safety(spec, &option)?;
-            if matches!(option, VpsOption::Check(HealthCheckSetting::Command(_))) && !spec.options.contains(&option)
+            if matches!(option, ServerOption::Check(HealthCheckSetting::Command(_))) && !spec.options.contains(&option)
             {
-                self.rights.require(Privilege::VpsEnter)?;
+                self.rights.require(Privilege::ServerEnter)?;
             }
             if !self.is_provider() && self.loosens(spec, &option) {
                 let name = option.name();
@@ -53,9 +53,9 @@ impl Rules<'_> {
                     "{name} protects the server's neighbours, so only the provider can loosen it"
                 )));
             }
-            if option == VpsOption::Trunks(Trunks::On) {
-                spec.set(VpsOption::HomeOnly(false));
-                spec.set(VpsOption::TollStop(TollStop::default()));
+            if option == ServerOption::Trunks(Trunks::On) {
+                spec.set(ServerOption::HomeOnly(false));
+                spec.set(ServerOption::TollStop(TollStop::default()));
             }
             spec.set(option);
         }
@@ -63,7 +63,7 @@ impl Rules<'_> {
             .apart_from()
             .iter()
             .filter(|id| spec.together_with().contains(id))
-            .find_map(|id| self.compute.vps(*id))
+            .find_map(|id| self.compute.server(*id))
         {
             Some(other) => Err(Refused::invalid(
                 "together_with",
@@ -75,24 +75,24 @@ impl Rules<'_> {
     }
 
     /// Copies take room on other hosts, so their options need the privilege for jobs.
-    fn check_safety(&self, spec: &VpsSpec, option: &VpsOption) -> Result<(), Refused> {
+    fn check_safety(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
         if !option.is_about_safety() || !is_looser(spec, option) {
             return Ok(());
         }
         self.rights.require(Privilege::ReplicationEdit)?;
-        if let VpsOption::Backup(backup) = option { self.compute.check_backup_to(backup) } else { Ok(()) }
+        if let ServerOption::Backup(backup) = option { self.compute.check_backup_to(backup) } else { Ok(()) }
     }
 
     /// The disk of a machine only grows. Its size counts for the quota, and without this option only
     /// the provider knows it.
-    fn check_disk_of_machine(&self, spec: &VpsSpec, option: &VpsOption) -> Result<(), Refused> {
-        let (VpsOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
-        let advice = match VpsOption::disk_bytes(&spec.options) {
+    fn check_disk_of_machine(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
+        let (ServerOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
+        let advice = match ServerOption::disk_bytes(&spec.options) {
             None if *wanted == 0 => return Ok(()),
             Some(had) if wanted < had => {
                 format!("would shrink the disk; use {} or more", format_bytes(*had))
             }
-            None if !self.is_provider() && VpsOption::iso(&spec.options).is_none() => {
+            None if !self.is_provider() && ServerOption::iso(&spec.options).is_none() => {
                 "is first set by the provider for a virtual machine".to_owned()
             }
             Some(_) | None => return Ok(()),
@@ -102,7 +102,7 @@ impl Rules<'_> {
 
     /// The options of a restored server. A customer must not get back what the provider has taken
     /// away since the backup, so those of the `present` server count, or else the filter is on.
-    pub(super) fn restored_options(&self, then: &VpsSpec, present: Option<&VpsSpec>) -> Vec<VpsOption> {
+    pub(super) fn restored_options(&self, then: &ServerSpec, present: Option<&ServerSpec>) -> Vec<ServerOption> {
         let mut spec = then.clone();
         if !self.is_provider() {
             match present {
@@ -113,8 +113,8 @@ impl Rules<'_> {
                     });
                 }
                 None => {
-                    spec.set(VpsOption::AllowedAddresses(AllowedAddresses::default()));
-                    spec.set(VpsOption::AddressFilter(AddressFilter::On));
+                    spec.set(ServerOption::AllowedAddresses(AllowedAddresses::default()));
+                    spec.set(ServerOption::AddressFilter(AddressFilter::On));
                 }
             }
         }
@@ -122,8 +122,8 @@ impl Rules<'_> {
     }
 
     /// Like [`is_looser`], but a caller may allow the addresses of his own networks.
-    fn loosens(&self, spec: &VpsSpec, option: &VpsOption) -> bool {
-        let VpsOption::AllowedAddresses(AllowedAddresses(addresses)) = option else {
+    fn loosens(&self, spec: &ServerSpec, option: &ServerOption) -> bool {
+        let ServerOption::AllowedAddresses(AllowedAddresses(addresses)) = option else {
             return is_looser(spec, option);
         };
         addresses.iter().any(|new| !spec.allowed_addresses().contains(new) && !self.owns_address(new))
@@ -140,7 +140,7 @@ impl Rules<'_> {
 
 /// Refuses an option that a server of this engine cannot have.
 pub(in crate::decide::compute) fn check_option(
-    option: &VpsOption,
+    option: &ServerOption,
     engine: EngineKind,
 ) -> Result<(), Refused> {
     let flaw = option_error(option, engine).filter(|_| !option.is_default());
@@ -149,76 +149,76 @@ pub(in crate::decide::compute) fn check_option(
 
 /// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
 /// and disk are bounded by the partition's quotas instead.
-pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) -> bool {
+pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOption) -> bool {
     let (had, new) = (spec.options.as_slice(), std::slice::from_ref(option));
     let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
     match option {
-        VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
-        VpsOption::Check(_)
-        | VpsOption::RestartWhenSilent(_)
-        | VpsOption::Uefi(_)
-        | VpsOption::CpuModel(_)
-        | VpsOption::Trunks(_)
-        | VpsOption::Ports(_)
-        | VpsOption::Iso(_) => false,
+        ServerOption::Cpus(_) | ServerOption::TimeZone(_) | ServerOption::Disk(_) => false,
+        ServerOption::Check(_)
+        | ServerOption::RestartWhenSilent(_)
+        | ServerOption::Uefi(_)
+        | ServerOption::CpuModel(_)
+        | ServerOption::Trunks(_)
+        | ServerOption::Ports(_)
+        | ServerOption::Iso(_) => false,
         // Settings grant none of it: see `reachability.rs`.
-        VpsOption::Reachability(_) => false,
+        ServerOption::Reachability(_) => false,
         // Who may loosen these depends on the mode of a rule: see `tolls.rs`.
-        VpsOption::HomeOnly(_)
-        | VpsOption::HomeCountry(_)
-        | VpsOption::AlwaysCall(_)
-        | VpsOption::TrunkPrefixes(_)
-        | VpsOption::TollStop(_) => false,
-        VpsOption::Priority(priority) => spec.priority() < *priority,
-        VpsOption::CopyEvery(every) => *every != spec.copy_every(),
-        VpsOption::Failover(mode) => *mode != spec.failover(),
-        VpsOption::Backup(backup) => backup != spec.backup(),
-        VpsOption::ApartFrom(others) => others.0 != spec.apart_from(),
-        VpsOption::TogetherWith(others) => others.0 != spec.together_with(),
-        VpsOption::Processes(count) => {
-            VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
+        ServerOption::HomeOnly(_)
+        | ServerOption::HomeCountry(_)
+        | ServerOption::AlwaysCall(_)
+        | ServerOption::TrunkPrefixes(_)
+        | ServerOption::TollStop(_) => false,
+        ServerOption::Priority(priority) => spec.priority() < *priority,
+        ServerOption::CopyEvery(every) => *every != spec.copy_every(),
+        ServerOption::Failover(mode) => *mode != spec.failover(),
+        ServerOption::Backup(backup) => backup != spec.backup(),
+        ServerOption::ApartFrom(others) => others.0 != spec.apart_from(),
+        ServerOption::TogetherWith(others) => others.0 != spec.together_with(),
+        ServerOption::Processes(count) => {
+            ServerOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
         }
-        VpsOption::Swap(_) => {
-            VpsOption::swap_limit(had, spec.memory_bytes) < VpsOption::swap_limit(new, spec.memory_bytes)
+        ServerOption::Swap(_) => {
+            ServerOption::swap_limit(had, spec.memory_bytes) < ServerOption::swap_limit(new, spec.memory_bytes)
         }
-        VpsOption::Io(mbps) => lifts(VpsOption::io_mbps(had), *mbps),
-        VpsOption::Bandwidth(mbps) => lifts(VpsOption::bandwidth_mbps(had), *mbps),
-        VpsOption::AddressFilter(filter) => ![AddressFilter::On, spec.address_filter()].contains(filter),
-        VpsOption::AllowedAddresses(AllowedAddresses(addresses)) => {
+        ServerOption::Io(mbps) => lifts(ServerOption::io_mbps(had), *mbps),
+        ServerOption::Bandwidth(mbps) => lifts(ServerOption::bandwidth_mbps(had), *mbps),
+        ServerOption::AddressFilter(filter) => ![AddressFilter::On, spec.address_filter()].contains(filter),
+        ServerOption::AllowedAddresses(AllowedAddresses(addresses)) => {
             addresses.iter().any(|new| !spec.allowed_addresses().contains(new))
         }
     }
 }
 
 /// Whether only the provider can loosen an option.
-const fn is_providers(option: &VpsOption) -> bool {
+const fn is_providers(option: &ServerOption) -> bool {
     !matches!(
         option,
-        VpsOption::Cpus(_)
-            | VpsOption::TimeZone(_)
-            | VpsOption::Disk(_)
-            | VpsOption::Check(_)
-            | VpsOption::RestartWhenSilent(_)
-            | VpsOption::Uefi(_)
-            | VpsOption::CpuModel(_)
-            | VpsOption::Trunks(_)
-            | VpsOption::Iso(_)
-            | VpsOption::Reachability(_)
-            | VpsOption::Ports(_)
+        ServerOption::Cpus(_)
+            | ServerOption::TimeZone(_)
+            | ServerOption::Disk(_)
+            | ServerOption::Check(_)
+            | ServerOption::RestartWhenSilent(_)
+            | ServerOption::Uefi(_)
+            | ServerOption::CpuModel(_)
+            | ServerOption::Trunks(_)
+            | ServerOption::Iso(_)
+            | ServerOption::Reachability(_)
+            | ServerOption::Ports(_)
     )
 }
 
-fn normalised(mut option: VpsOption) -> VpsOption {
-    if let VpsOption::AllowedAddresses(AllowedAddresses(addresses)) = &mut option {
+fn normalised(mut option: ServerOption) -> ServerOption {
+    if let ServerOption::AllowedAddresses(AllowedAddresses(addresses)) = &mut option {
         addresses.sort();
         addresses.dedup();
-    } else if let VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others) = &mut option {
+    } else if let ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others) = &mut option {
         others.0.sort();
         others.0.dedup();
-    } else if let VpsOption::AlwaysCall(countries) = &mut option {
+    } else if let ServerOption::AlwaysCall(countries) = &mut option {
         countries.0.sort();
         countries.0.dedup();
-    } else if let VpsOption::TrunkPrefixes(prefixes) = &mut option {
+    } else if let ServerOption::TrunkPrefixes(prefixes) = &mut option {
         prefixes.0.retain(|prefix| !prefix.is_empty());
         prefixes.0.sort();
         prefixes.0.dedup();
@@ -226,8 +226,8 @@ fn normalised(mut option: VpsOption) -> VpsOption {
     option
 }
 
-fn value_text(option: &VpsOption) -> String {
-    if let VpsOption::Disk(bytes) = option { format_bytes(*bytes) } else { option.to_string() }
+fn value_text(option: &ServerOption) -> String {
+    if let ServerOption::Disk(bytes) = option { format_bytes(*bytes) } else { option.to_string() }
 }
 
 fn reachability_error(own: &Reachability) -> Option<&'static str> {
@@ -242,76 +242,76 @@ fn reachability_error(own: &Reachability) -> Option<&'static str> {
 }
 
 /// What is wrong with an option that does not have its default value, and a right form.
-fn option_error(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
+fn option_error(option: &ServerOption, engine: EngineKind) -> Option<&'static str> {
     match (option, engine) {
-        (VpsOption::Cpus(cpus), EngineKind::Lxc) => {
+        (ServerOption::Cpus(cpus), EngineKind::Lxc) => {
             (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
         }
-        (VpsOption::Cpus(cpus), EngineKind::Qemu) => cpus
+        (ServerOption::Cpus(cpus), EngineKind::Qemu) => cpus
             .whole()
             .is_none_or(|count| MAX_MACHINE_CPUS < count)
             .then_some("does not fit a virtual machine; use a whole number up to 255, such as 2"),
-        (VpsOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
+        (ServerOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
             .is_none_or(|known| known.name() != zone)
             .then_some("is not a time zone; use a name such as Europe/Berlin"),
-        (VpsOption::TimeZone(_) | VpsOption::Processes(_) | VpsOption::Swap(_), EngineKind::Qemu) => {
+        (ServerOption::TimeZone(_) | ServerOption::Processes(_) | ServerOption::Swap(_), EngineKind::Qemu) => {
             Some("cannot be set for a virtual machine; set it inside")
         }
-        (VpsOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
-        (VpsOption::Iso(_) | VpsOption::CpuModel(_), EngineKind::Lxc) => {
+        (ServerOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
+        (ServerOption::Iso(_) | ServerOption::CpuModel(_), EngineKind::Lxc) => {
             Some("is for virtual machines; add --engine qemu")
         }
-        (VpsOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
+        (ServerOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
             || name.contains(char::is_control))
         .then_some("is no name of an ISO, such as debian"),
-        (VpsOption::Disk(bytes), _) => {
+        (ServerOption::Disk(bytes), _) => {
             (!DISK_BYTES.contains(bytes)).then_some("is no size for a disk; use 16M or more, as in 10G")
         }
-        (VpsOption::Processes(count), EngineKind::Lxc) => {
+        (ServerOption::Processes(count), EngineKind::Lxc) => {
             (!PROCESSES.contains(count)).then_some("is out of range; use 32 to 4194304, as in 2048")
         }
-        (VpsOption::Swap(swap), EngineKind::Lxc) => {
+        (ServerOption::Swap(swap), EngineKind::Lxc) => {
             (Some(MAX_SWAP_BYTES) < swap.0).then_some("is no size for swap; use 0 to 16T, as in 512M")
         }
-        (VpsOption::Io(mbps) | VpsOption::Bandwidth(mbps), _) => {
+        (ServerOption::Io(mbps) | ServerOption::Bandwidth(mbps), _) => {
             (MAX_MBPS < *mbps).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
         }
-        (VpsOption::Check(HealthCheckSetting::Command(_)), EngineKind::Qemu) => {
+        (ServerOption::Check(HealthCheckSetting::Command(_)), EngineKind::Qemu) => {
             Some("cannot be run in a virtual machine; use sip or sip:PORT")
         }
-        (VpsOption::Check(check), _) => {
+        (ServerOption::Check(check), _) => {
             (!check.is_valid()).then_some("is no check; use one such as sip:5060")
         }
         (
-            VpsOption::AddressFilter(_)
-            | VpsOption::RestartWhenSilent(_)
-            | VpsOption::Uefi(_)
-            | VpsOption::CpuModel(_)
-            | VpsOption::Trunks(_)
-            | VpsOption::HomeOnly(_)
-            | VpsOption::HomeCountry(_)
-            | VpsOption::Failover(_),
+            ServerOption::AddressFilter(_)
+            | ServerOption::RestartWhenSilent(_)
+            | ServerOption::Uefi(_)
+            | ServerOption::CpuModel(_)
+            | ServerOption::Trunks(_)
+            | ServerOption::HomeOnly(_)
+            | ServerOption::HomeCountry(_)
+            | ServerOption::Failover(_),
             _,
         ) => None,
-        (VpsOption::CopyEvery(every), _) => {
+        (ServerOption::CopyEvery(every), _) => {
             matches!(every, ReplicationInterval::Minutes(minutes) if !CYCLES.contains(minutes)).then_some(NO_CYCLE)
         }
-        (VpsOption::Backup(backup), _) => backup
+        (ServerOption::Backup(backup), _) => backup
             .dataset()
             .is_some_and(|name| check_name("backup", name).is_err())
             .then_some("is no name of a dataset, such as vault"),
-        (VpsOption::ApartFrom(others) | VpsOption::TogetherWith(others), _) => {
+        (ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others), _) => {
             (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
         }
-        (VpsOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
-        (VpsOption::TrunkPrefixes(own), _) => (!TrunkPrefixes::are_sound(&own.0)).then_some(NO_PREFIXES),
-        (VpsOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
-        (VpsOption::Reachability(own), _) => reachability_error(own),
-        (VpsOption::Ports(ports), _) => ports_error(ports),
-        (VpsOption::Priority(priority), _) => {
+        (ServerOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
+        (ServerOption::TrunkPrefixes(own), _) => (!TrunkPrefixes::are_sound(&own.0)).then_some(NO_PREFIXES),
+        (ServerOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
+        (ServerOption::Reachability(own), _) => reachability_error(own),
+        (ServerOption::Ports(ports), _) => ports_error(ports),
+        (ServerOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }
-        (VpsOption::AllowedAddresses(own), _) => allowed_addresses_error(&own.0),
+        (ServerOption::AllowedAddresses(own), _) => allowed_addresses_error(&own.0),
     }
 }
 

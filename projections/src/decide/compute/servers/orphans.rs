@@ -5,26 +5,26 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef, StoreKind};
-use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, ServerId};
 
 use crate::decide::compute::state::Compute;
 
 impl Compute {
     /// The image of a server in this shared pool that some host has yet to inherit.
-    pub fn image_to_inherit(&self, vps: VpsId, pool: &PoolRef) -> Option<&Leftover> {
+    pub fn image_to_inherit(&self, server: ServerId, pool: &PoolRef) -> Option<&Leftover> {
         self.is_shared(pool).then_some(())?;
         self.leftovers.keys().find(|own| {
-            own.vps == vps
+            own.server == server
                 && matches!(own.remains, LeftoverKind::Image(..))
                 && self.is_same_shared_pool(&own.place, pool)
         })
     }
 
     /// Who would get a server's image from this place; `None`: no other host has that pool.
-    fn next_holder(&self, vps: VpsId, place: &PoolRef) -> Option<PoolRef> {
+    fn next_holder(&self, server: ServerId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
-            self.image_to_inherit(vps, place).is_some_and(|own| own.place == *other)
-                || self.snapshots_at(vps, other).next().is_some()
+            self.image_to_inherit(server, place).is_some_and(|own| own.place == *other)
+                || self.snapshots_at(server, other).next().is_some()
         };
         let others = self.hosts_sharing(place).map(|other| other.place());
         others.min_by_key(|other| (!has_it(other), self.is_away(other.host)))
@@ -32,7 +32,7 @@ impl Compute {
 
     /// The images that have lost both their host and their server, each with that host's pool. Only
     /// those for which no member has the pool outlast the event that leaves them so.
-    pub fn orphans(&self) -> BTreeSet<(VpsId, PoolRef)> {
+    pub fn orphans(&self) -> BTreeSet<(ServerId, PoolRef)> {
         let has_ceph = |host: &HostId| {
             self.host(*host)
                 .is_some_and(|own| own.capabilities.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
@@ -40,61 +40,61 @@ impl Compute {
         if !self.removed.iter().any(has_ceph) {
             return BTreeSet::new();
         }
-        let points = self.points_in_pools().map(|point| (point.vps, &point.place));
-        let all = points.chain(self.leftovers.keys().map(|own| (own.vps, &own.place)));
+        let points = self.points_in_pools().map(|point| (point.server, &point.place));
+        let all = points.chain(self.leftovers.keys().map(|own| (own.server, &own.place)));
         // An open job may turn back to its image. Its end passes the image on.
-        let is_needed = |vps, place: &PoolRef| {
-            self.open_jobs().any(|job| job.vps() == Some(vps) && job.at == *place && job.has_own_epoch())
+        let is_needed = |server, place: &PoolRef| {
+            self.open_jobs().any(|job| job.server() == Some(server) && job.at == *place && job.has_own_epoch())
         };
-        all.filter(|(vps, place)| self.is_ownerless(*vps, place) && !is_needed(*vps, place))
-            .map(|(vps, place)| (vps, place.clone()))
+        all.filter(|(server, place)| self.is_ownerless(*server, place) && !is_needed(*server, place))
+            .map(|(server, place)| (server, place.clone()))
             .collect()
     }
 
-    fn is_ownerless(&self, vps: VpsId, place: &PoolRef) -> bool {
-        self.is_removed(place.host) && self.is_shared(place) && !self.is_in_used_image(vps, place)
+    fn is_ownerless(&self, server: ServerId, place: &PoolRef) -> bool {
+        self.is_removed(place.host) && self.is_shared(place) && !self.is_in_used_image(server, place)
     }
 
     pub(in crate::decide::compute) fn pass_images_on(&mut self) {
-        self.orphans().iter().for_each(|(vps, place)| self.pass_image_on(*vps, place));
+        self.orphans().iter().for_each(|(server, place)| self.pass_image_on(*server, place));
     }
 
     /// A person has given the orphans up. Nothing changes in Ceph.
     pub(in crate::decide::compute) fn forget_orphans(&mut self) {
-        self.orphans().iter().for_each(|(vps, place)| self.forget_image(*vps, place));
+        self.orphans().iter().for_each(|(server, place)| self.forget_image(*server, place));
     }
 
     /// Does nothing unless the image has lost both its host and its server.
-    pub(in crate::decide::compute) fn pass_image_on(&mut self, vps: VpsId, place: &PoolRef) {
-        if !self.is_ownerless(vps, place) {
+    pub(in crate::decide::compute) fn pass_image_on(&mut self, server: ServerId, place: &PoolRef) {
+        if !self.is_ownerless(server, place) {
             return;
         }
-        let has_data = self.leftovers.keys().any(|own| own.vps == vps && own.place == *place)
-            || self.snapshots_at(vps, place).next().is_some();
-        let is_used = self.vps(vps).is_some_and(|own| self.is_same_shared_pool(&own.place, place));
+        let has_data = self.leftovers.keys().any(|own| own.server == server && own.place == *place)
+            || self.snapshots_at(server, place).next().is_some();
+        let is_used = self.server(server).is_some_and(|own| self.is_same_shared_pool(&own.place, place));
         if has_data && !is_used {
-            let Some(next_holder) = self.next_holder(vps, place) else { return };
-            self.move_snapshots(vps, place, &next_holder);
-            let (point, job) = self.take_volumes(vps, place, &next_holder).unzip();
-            let epoch = self.vps(vps).map_or(Epoch::new(u64::MAX), |own| own.epoch);
-            let image = Leftover { place: next_holder, vps, remains: LeftoverKind::Image(epoch, point) };
+            let Some(next_holder) = self.next_holder(server, place) else { return };
+            self.move_snapshots(server, place, &next_holder);
+            let (point, job) = self.take_volumes(server, place, &next_holder).unzip();
+            let epoch = self.server(server).map_or(Epoch::new(u64::MAX), |own| own.epoch);
+            let image = Leftover { place: next_holder, server, remains: LeftoverKind::Image(epoch, point) };
             self.leftovers.insert(image, job.flatten());
         }
-        self.forget_image(vps, place);
+        self.forget_image(server, place);
     }
 
-    fn forget_image(&mut self, vps: VpsId, place: &PoolRef) {
-        let is_inside = |own: &&Leftover| own.vps == vps && own.place == *place;
+    fn forget_image(&mut self, server: ServerId, place: &PoolRef) {
+        let is_inside = |own: &&Leftover| own.server == server && own.place == *place;
         for leftover in Vec::from_iter(self.leftovers.keys().filter(is_inside).cloned()) {
             self.forget_leftover(&leftover);
         }
-        let lost = Vec::from_iter(self.snapshots_at(vps, place).cloned());
-        self.forget_points(vps, |point| lost.contains(point));
+        let lost = Vec::from_iter(self.snapshots_at(server, place).cloned());
+        self.forget_points(server, |point| lost.contains(point));
     }
 
     /// A backup in a repository has the place of its dataset, but lies in no image.
-    fn snapshots_at(&self, vps: VpsId, place: &PoolRef) -> impl Iterator<Item = &RecoveryPoint> {
-        self.points_of(vps)
+    fn snapshots_at(&self, server: ServerId, place: &PoolRef) -> impl Iterator<Item = &RecoveryPoint> {
+        self.points_of(server)
             .iter()
             .filter(move |point| point.place == *place && self.repository_of(point).is_none())
     }
@@ -103,7 +103,7 @@ impl Compute {
     /// asks for, with its job.
     fn take_volumes(
         &mut self,
-        vps: VpsId,
+        server: ServerId,
         place: &PoolRef,
         next_holder: &PoolRef,
     ) -> Option<(RecoveryPointId, Option<JobId>)> {
@@ -111,7 +111,7 @@ impl Compute {
             |own: &Leftover| own.place == *next_holder && matches!(own.remains, LeftoverKind::Image(..));
         let taken = self
             .leftovers
-            .extract_if(.., |own, _| own.vps == vps && (own.place == *place || is_passed_on(own)));
+            .extract_if(.., |own, _| own.server == server && (own.place == *place || is_passed_on(own)));
         taken.filter_map(|(own, job)| Some((own.remains.kept_as()?, job))).last()
     }
 

@@ -1,7 +1,7 @@
 //! What only a server's host sees: that the server serves again, and where its backups go.
 
 use log_format::event::{Event, OutageCause, OutageEnded, RepositoryLocated, ServerOutage};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -23,23 +23,23 @@ pub struct ServiceReport {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn record_service(
         &self,
-        id: VpsId,
+        id: ServerId,
         report: ServiceReport,
     ) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(id).filter(|vps| vps.is_on)?;
+        let server = self.server_of_reporter(id).filter(|server| server.is_on)?;
         let (outages, until) = (self.compute.outages(), report.since.min(self.now.log));
         // A report that comes again begins before the end that it has brought.
         let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
         let mut outage = match (outages.open_of(id), seen) {
             (Some(open), _) => open.clone(),
             (None, Some((from, cause))) => {
-                let (subject, host) = (vps.subject(), vps.place.host);
+                let (subject, host) = (server.subject(), server.place.host);
                 ServerOutage { subject, host, cause, is_observed: true, from, job: None, lost_since: None }
             }
             (None, None) => return None,
         };
         // A takeover of a host that was not heard may be on its way.
-        if self.compute.open_jobs().any(|job| job.vps() == Some(id) && job.controls_start_and_stop()) {
+        if self.compute.open_jobs().any(|job| job.server() == Some(id) && job.controls_start_and_stop()) {
             return None;
         }
         let is_new_run = outage.from < report.run_began;
@@ -55,7 +55,7 @@ impl Rules<'_> {
         let to_customer = self.model.outage_mail_for_customer(&ended, self.now.log).map(Event::from);
         // The mail about a telephone system waits for the count of its phones.
         let job = ended.outage.job.and_then(|job| self.compute.job(job));
-        let job = job.filter(|job| job.phones.is_none() && !self.compute.is_telephone_system(vps));
+        let job = job.filter(|job| job.phones.is_none() && !self.compute.is_telephone_system(server));
         let to_provider = job.and_then(|job| self.mail_after_takeovers(job));
         Some([ended.into()].into_iter().chain(to_customer).chain(to_provider).collect())
     }

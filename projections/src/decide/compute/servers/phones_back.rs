@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// How long after the end of a task a command waits for its phones.
 const LONGEST_WAIT: Duration = Duration::from_secs(150);
@@ -24,25 +24,25 @@ impl Compute {
     }
 
     /// The task that has last stopped a server or moved it live, if that was lately.
-    pub fn last_interruption(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
+    pub fn last_interruption(&self, server: &Server, now: Timestamp) -> Option<&Job> {
         let interrupts = |job: &Job| job.result_of(Step::Stop).is_some() || job.arrival().is_some();
-        self.recent_jobs(now).find(|job| job.vps() == Some(vps.id) && interrupts(job))
+        self.recent_jobs(now).find(|job| job.server() == Some(server.id) && interrupts(job))
     }
 
     /// The task for which a server's host has yet to count the phones.
-    pub fn task_without_count(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
-        let job = self.last_interruption(vps, now).filter(|_| vps.is_on)?;
+    pub fn task_without_count(&self, server: &Server, now: Timestamp) -> Option<&Job> {
+        let job = self.last_interruption(server, now).filter(|_| server.is_on)?;
         (job.end.is_some() && job.arrival().is_none() && job.phones.is_none()).then_some(job)
     }
 
     /// The task whose count this one is to replace: all phones are back now, or a quarter of those
     /// that were away. So a count is replaced a few times, however many phones there are.
-    pub fn task_with_older_count(&self, vps: &Vps, count: &PhonesBack, now: Timestamp) -> Option<&Job> {
+    pub fn task_with_older_count(&self, server: &Server, count: &PhonesBack, now: Timestamp) -> Option<&Job> {
         let is_recent = |job: &&Job| job.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECOUNTED_FOR);
-        let mut own = self.jobs().take_while(is_recent).filter(|job| job.vps() == Some(vps.id));
+        let mut own = self.jobs().take_while(is_recent).filter(|job| job.server() == Some(server.id));
         let job = own.find(|job| job.result_of(Step::Stop).is_some())?;
         let old = job.phones.as_ref().filter(|old| old.phones == count.phones && old.back < count.back)?;
-        let is_last = self.outages().of_job(job.id)?.until == Some(self.outages().last_end(vps.id));
+        let is_last = self.outages().of_job(job.id)?.until == Some(self.outages().last_end(server.id));
         let is_news = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
         (is_last && is_news).then_some(job)
     }
@@ -50,12 +50,12 @@ impl Compute {
     /// Whether the phones are still worth a wait after this task.
     pub fn awaits_phones(&self, job: &Job, now: Timestamp) -> bool {
         let is_fresh = job.end.as_ref().is_some_and(|(at, _)| now.since(*at) < LONGEST_WAIT);
-        let vps =
-            job.vps().filter(|_| is_fresh && job.result_of(Step::Stop).is_some()).and_then(|id| self.vps(id));
-        vps.is_some_and(|vps| {
-            self.is_telephone_system(vps)
-                && self.state_of(vps) != VpsState::Failed
-                && self.task_without_count(vps, now).is_some_and(|last| last.id == job.id)
+        let server =
+            job.server().filter(|_| is_fresh && job.result_of(Step::Stop).is_some()).and_then(|id| self.server(id));
+        server.is_some_and(|server| {
+            self.is_telephone_system(server)
+                && self.state_of(server) != ServerPhase::Failed
+                && self.task_without_count(server, now).is_some_and(|last| last.id == job.id)
         })
     }
 
@@ -68,7 +68,7 @@ impl Compute {
             ) && job.at.host == host
         };
         let is_last = |job: &&Job| {
-            let last = job.vps().and_then(|id| self.last_interruption(self.vps(id)?, now));
+            let last = job.server().and_then(|id| self.last_interruption(self.server(id)?, now));
             job.end.is_none() || last.is_some_and(|last| last.id == job.id)
         };
         self.recent_jobs(now).filter(is_takeover).filter(is_last).collect()
@@ -81,17 +81,17 @@ impl Rules<'_> {
         id: JobId,
         mut count: PhonesBack,
     ) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(self.compute.job(id)?.vps()?)?;
-        let first = self.compute.task_without_count(vps, self.now.log);
+        let server = self.server_of_reporter(self.compute.job(id)?.server()?)?;
+        let first = self.compute.task_without_count(server, self.now.log);
         first
-            .or_else(|| self.compute.task_with_older_count(vps, &count, self.now.log))
+            .or_else(|| self.compute.task_with_older_count(server, &count, self.now.log))
             .filter(|job| job.id == id)?;
         count.offices.truncate(PhonesBack::MAX_OFFICES);
         // The end of the outage brings the mail about any other server.
         let mail = first
-            .filter(|_| self.compute.is_telephone_system(vps))
+            .filter(|_| self.compute.is_telephone_system(server))
             .and_then(|job| self.mail_after_takeovers(job));
-        let counted = PhonesCounted { subject: vps.subject(), job: id, count };
+        let counted = PhonesCounted { subject: server.subject(), job: id, count };
         Some([counted.into()].into_iter().chain(mail).collect())
     }
 
@@ -102,9 +102,9 @@ impl Rules<'_> {
         let all = compute.takeovers_from(job.at.host, now);
         let is_starting = |other: &Job| {
             let is_fresh = other.end.as_ref().is_none_or(|(at, _)| now.since(*at) < LONGEST_WAIT);
-            let vps = other.vps().and_then(|id| compute.vps(id)).filter(|vps| vps.is_on && is_fresh);
-            vps.is_some_and(|vps| {
-                !compute.is_telephone_system(vps) && compute.outages().open_of(vps.id).is_some()
+            let server = other.server().and_then(|id| compute.server(id)).filter(|server| server.is_on && is_fresh);
+            server.is_some_and(|server| {
+                !compute.is_telephone_system(server) && compute.outages().open_of(server.id).is_some()
             })
         };
         let is_awaited = |other: &&Job| {

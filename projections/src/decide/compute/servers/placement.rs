@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use engine_protocol::PrerequisiteSentence;
 use log_format::event::{
     CpuModel, EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind,
-    VpsNetwork, VpsOption, VpsSpec,
+    ServerNetwork, ServerOption, ServerSpec,
 };
 use log_format::ids::HostId;
 
@@ -29,7 +29,7 @@ pub(in crate::decide::compute) struct Requirements<'a> {
     pub(in crate::decide::compute) nics: &'a [Nic],
     /// The server whose memory and data must fit; `None` if there is no better choice than a host
     /// that is too full, as for a takeover.
-    pub(in crate::decide::compute) must_fit: Option<&'a VpsSpec>,
+    pub(in crate::decide::compute) must_fit: Option<&'a ServerSpec>,
 }
 
 impl<'a> Requirements<'a> {
@@ -46,11 +46,11 @@ impl<'a> Requirements<'a> {
         must_fit: None,
     };
 
-    pub(in crate::decide::compute) fn of(profile: &'a VpsSpec) -> Self {
+    pub(in crate::decide::compute) fn of(profile: &'a ServerSpec) -> Self {
         Self {
             engine: profile.engine,
             may_emulate: profile.may_emulate,
-            cpu_model: VpsOption::cpu_model(&profile.options).copied().unwrap_or_default(),
+            cpu_model: ServerOption::cpu_model(&profile.options).copied().unwrap_or_default(),
             pool: None,
             store: None,
             location: None,
@@ -69,7 +69,7 @@ impl<'a> Requirements<'a> {
     }
 
     /// What a server needs that is new on a host: that, and memory and room.
-    pub(in crate::decide::compute) fn with_capacity(profile: &'a VpsSpec) -> Self {
+    pub(in crate::decide::compute) fn with_capacity(profile: &'a ServerSpec) -> Self {
         Self { must_fit: Some(profile), ..Self::of(profile) }
     }
 }
@@ -104,8 +104,8 @@ impl Compute {
     }
 
     /// Whether a host answers, and has no KVM for this machine or lacks its processor model.
-    pub(crate) fn lacks_processor_for(&self, host: HostId, vps: &VpsSpec) -> bool {
-        self.capabilities_of(host).is_ok_and(|capabilities| !Requirements::of(vps).suits_processor(capabilities))
+    pub(crate) fn lacks_processor_for(&self, host: HostId, server: &ServerSpec) -> bool {
+        self.capabilities_of(host).is_ok_and(|capabilities| !Requirements::of(server).suits_processor(capabilities))
     }
 
     /// What a host lacks to run a container.
@@ -143,7 +143,7 @@ impl Compute {
             cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
         networks
             .filter(|network| self.ends_at_each_host(network))
-            .any(|network| self.servers_on(network).map(|vps| vps.place.host == host).max() == Some(false))
+            .any(|network| self.servers_on(network).map(|server| server.place.host == host).max() == Some(false))
     }
 
     fn pool_for(&self, host: HostId, needs: Requirements<'_>) -> Result<&Pool, MissingPrerequisite> {
@@ -287,7 +287,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn require_bridge(
         &self,
-        network: &VpsNetwork,
+        network: &ServerNetwork,
         host: HostId,
     ) -> Result<(), Refused> {
         self.compute.bridge_trouble(network, host).map_or(Ok(()), |trouble| {
@@ -323,7 +323,7 @@ impl Rules<'_> {
         let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
         let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
         places.min_by_key(|place| {
-            let servers = self.compute.servers().filter(|vps| vps.place.host == place.host).count();
+            let servers = self.compute.servers().filter(|server| server.place.host == place.host).count();
             (
                 self.compute.is_apart(needs.nics, place.host),
                 self.compute.is_nearly_full(place),

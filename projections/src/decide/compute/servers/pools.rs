@@ -38,7 +38,7 @@ impl Compute {
     fn use_of_pool(&self, place: &PoolRef) -> Option<&'static str> {
         let works_there = |job: &Job| job.at == *place || job.work.target() == Some(place);
         let uses = [
-            ("virtual servers", self.servers().any(|vps| vps.place == *place)),
+            ("virtual servers", self.servers().any(|server| server.place == *place)),
             ("backup datasets", self.datasets().any(|dataset| dataset.place == *place)),
             (
                 "snapshots or recovery points",
@@ -133,7 +133,7 @@ impl Rules<'_> {
         let there = self
             .compute
             .kept_servers()
-            .filter(|kept| self.compute.points_of(kept.vps.id).iter().any(is_there));
+            .filter(|kept| self.compute.points_of(kept.server.id).iter().any(is_there));
         let there = Vec::from_iter(there);
         if MAX_PURGED_WITH_POOL < there.len() {
             return Err(Refused::InUse(place.pool.clone(), "deleted servers"));

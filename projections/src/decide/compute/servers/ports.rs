@@ -3,10 +3,10 @@
 use engine_protocol::TELEPHONE_TEMPLATES;
 use ipnet::IpNet;
 use log_format::event::{
-    Feature, InboundPorts, OpenTo, RecoveryPoint, PortRange, PortRule, Privilege, Protocol, Source, VpsChanged,
-    VpsOption, VpsSpec,
+    Feature, InboundPorts, OpenTo, RecoveryPoint, PortRange, PortRule, Privilege, Protocol, Source, ServerChanged,
+    ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::Refused;
 use crate::decide::compute::command::PortsChange;
@@ -21,43 +21,43 @@ const TOO_MANY_SOURCES: &str =
 
 impl Compute {
     /// Closes a new telephone system from a template. What any other server serves is unknown.
-    pub(super) fn close_ports_of_template(&self, profile: &mut VpsSpec, source: &Source) {
+    pub(super) fn close_ports_of_template(&self, profile: &mut ServerSpec, source: &Source) {
         let is_telephone_system =
             matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
         if is_telephone_system && self.has(Feature::InboundPorts) {
-            profile.set(VpsOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
+            profile.set(ServerOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
         }
     }
 
     /// Gives a restored server the latest rules of its original. Those of an old backup would open
     /// a port again that was closed since, perhaps after a break-in.
-    pub(super) fn keep_latest_ports(&self, profile: &mut VpsSpec, point: &RecoveryPoint) {
+    pub(super) fn keep_latest_ports(&self, profile: &mut ServerSpec, point: &RecoveryPoint) {
         #[cfg(bug = "restore_opens_ports")]
         if log_format::planted::is_on("restore_opens_ports") {
-            return profile.set(VpsOption::Ports(InboundPorts::OPEN.clone()));
+            return profile.set(ServerOption::Ports(InboundPorts::OPEN.clone()));
         }
-        let present = self.vps(point.vps).map(|vps| &vps.profile);
-        let copies = self.points_of(point.vps).iter();
+        let present = self.server(point.server).map(|server| &server.profile);
+        let copies = self.points_of(point.server).iter();
         let newest_copy = copies.max_by_key(|copy| copy.taken_at).map(|copy| &copy.profile);
         // The rules of a later owner name his networks, which are not the caller's to see.
         if let Some(latest) = present.or(newest_copy)
             && latest.partition == point.profile.partition
         {
-            profile.set(VpsOption::Ports(latest.ports().clone()));
+            profile.set(ServerOption::Ports(latest.ports().clone()));
         }
     }
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn change_ports(&self, id: VpsId, change: &PortsChange) -> Decided {
-        let before = self.vps(id, Privilege::VpsEdit)?.profile.clone();
+    pub(in crate::decide::compute) fn change_ports(&self, id: ServerId, change: &PortsChange) -> Decided {
+        let before = self.server(id, Privilege::ServerEdit)?.profile.clone();
         let mut after = before.clone();
         let ports = change.applied_to(before.ports())?;
-        after.set(VpsOption::Ports(ports));
+        after.set(ServerOption::Ports(ports));
         if after == before {
             return Ok(Vec::new());
         }
-        Ok(vec![VpsChanged { vps: id, after, before, is_live: false }.into()])
+        Ok(vec![ServerChanged { server: id, after, before, is_live: false }.into()])
     }
 }
 

@@ -3,14 +3,14 @@
 
 use log_format::event::{
     CertificateChange, CertificateChanged, Event, ForwardSet, RecoveryPoint, Reachability, ReachabilityLost,
-    SnapshotPurpose, SourcePolicy, Subject, VpsSpec,
+    SnapshotPurpose, SourcePolicy, Subject, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::certificates::{addition, is_among};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// Whose word the forwards and names in a copy's settings are.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub(in crate::decide::compute) enum Origin<'a> {
     /// That of this cluster's log.
     Log,
     /// That of a manifest, which names this server as its original.
-    Manifest(Option<VpsId>),
+    Manifest(Option<ServerId>),
     /// That of a source with these terms.
     Source(&'a SourcePolicy),
 }
@@ -33,13 +33,13 @@ fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
 
 impl Compute {
     /// What a server of a source would lack after its takeover, by the networks and names of this cluster.
-    pub fn lost_in_takeover(&self, theirs: &VpsSpec, policy: &SourcePolicy) -> Reachability {
+    pub fn lost_in_takeover(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
         beyond(theirs.reachability(), &self.granted_to_source(theirs, policy))
     }
 
     /// A source takes no port of a host. It gets a name only if that was given to it, or if the
     /// name has to lead to its server before it is proven.
-    fn granted_to_source(&self, theirs: &VpsSpec, policy: &SourcePolicy) -> Reachability {
+    fn granted_to_source(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
         let mut granted = theirs.reachability().clone();
         granted.retain_forwards(|address, _| {
             self.network_with(address).is_some_and(|network| {
@@ -72,14 +72,14 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn origin_of(&self, point: &RecoveryPoint) -> Origin<'a> {
         let is_foreign = matches!(point.purpose, SnapshotPurpose::FromSite(_))
             || self.compute.facts(point).is_none_or(|facts| facts.is_found);
-        if is_foreign { Origin::Manifest(Some(point.vps)) } else { Origin::Log }
+        if is_foreign { Origin::Manifest(Some(point.server)) } else { Origin::Log }
     }
 
-    /// The events that follow the `VpsAdded` of the server `id`, whose copy has the settings `then`.
+    /// The events that follow the `ServerAdded` of the server `id`, whose copy has the settings `then`.
     pub(in crate::decide::compute) fn bring_reachability(
         &self,
-        (id, spec): (VpsId, &VpsSpec),
-        then: &VpsSpec,
+        (id, spec): (ServerId, &ServerSpec),
+        then: &ServerSpec,
         origin: Origin<'_>,
     ) -> Vec<Event> {
         // An isolated copy needs none. A server whose removal is undone is no copy.
@@ -112,8 +112,8 @@ impl<'a> Rules<'a> {
     /// What a copy's original had, and what of that the provider has granted.
     fn granted_from(
         &self,
-        spec: &VpsSpec,
-        then: &VpsSpec,
+        spec: &ServerSpec,
+        then: &ServerSpec,
         origin: Origin<'_>,
     ) -> (Reachability, Reachability) {
         let had = then.reachability().clone();
@@ -122,7 +122,7 @@ impl<'a> Rules<'a> {
             Origin::Manifest(original) if !self.keeps_settings => {
                 let known =
                     original.filter(|_| self.is_provider()).and_then(|id| self.compute.last_granted(id));
-                match known.filter(|known| known.partition == spec.partition).map(VpsSpec::reachability) {
+                match known.filter(|known| known.partition == spec.partition).map(ServerSpec::reachability) {
                     Some(granted) if !granted.is_empty() => (granted.clone(), granted.clone()),
                     Some(_) | None => (had, Reachability::default()),
                 }
@@ -134,7 +134,7 @@ impl<'a> Rules<'a> {
     /// Leaves in `wanted` the forwards that a new server can have, and returns their events.
     fn take_free_forwards(
         &self,
-        (subject, spec): (&Subject, &VpsSpec),
+        (subject, spec): (&Subject, &ServerSpec),
         wanted: &mut Reachability,
     ) -> Vec<Event> {
         let outside = wanted.outside().filter(|_| self.compute.inside_address_of(spec).is_some());
@@ -154,20 +154,20 @@ impl<'a> Rules<'a> {
     }
 
     /// The events that take from a server the names which its next owner may not have. They come
-    /// before its `VpsChanged`, and the record of the loss after it.
+    /// before its `ServerChanged`, and the record of the loss after it.
     pub(in crate::decide::compute) fn leave_names_behind(
         &self,
-        vps: &Vps,
+        server: &Server,
         to: &str,
     ) -> (Vec<Event>, Option<Event>) {
-        let mut names = vps.profile.reachability().names.clone();
-        names.retain(|name| !self.compute.name_goes_along(name, &vps.profile.partition, to));
+        let mut names = server.profile.reachability().names.clone();
+        names.retain(|name| !self.compute.name_goes_along(name, &server.profile.partition, to));
         let removal = |name: &String| {
-            CertificateChanged { change: CertificateChange::Remove, ..addition(Some(vps.subject()), name) }
+            CertificateChanged { change: CertificateChange::Remove, ..addition(Some(server.subject()), name) }
                 .into()
         };
         let (removals, subject) =
-            (names.iter().map(removal).collect(), Subject { partition: to.to_owned(), ..vps.subject() });
+            (names.iter().map(removal).collect(), Subject { partition: to.to_owned(), ..server.subject() });
         (removals, lost_event(subject, Reachability { forwards: None, names }))
     }
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 use engine_protocol::TELEPHONE_TEMPLATES;
 use log_format::event::{
     Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, JobKind, JobStarted, HealthCheckSetting, SipAnswered,
-    VpsOption, VpsSpec,
+    ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// The most restarts of a silent server within [`RESTART_PERIOD`]. A restart by a person begins a
 /// new count.
@@ -20,7 +20,7 @@ const RESTART_PERIOD: Duration = Duration::from_secs(86_400);
 /// How long a container, and a virtual machine, may take to its first answer.
 const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(300));
 
-impl Vps {
+impl Server {
     /// How long it may take from its start to its first answer.
     pub fn boot_limit(&self) -> Duration {
         if self.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 }
@@ -29,25 +29,25 @@ impl Vps {
     /// Whether it is a telephone system from a template that is not restarted when it hangs.
     pub(in crate::decide::compute) fn is_template_without_restart(&self) -> bool {
         TELEPHONE_TEMPLATES.contains(&self.profile.origin.as_str())
-            && VpsOption::restart_when_silent(&self.profile.options) != Some(&true)
+            && ServerOption::restart_when_silent(&self.profile.options) != Some(&true)
     }
 }
 
 impl Compute {
     /// Has a new telephone system from a template restarted when it hangs. Its check is known to
     /// fit it.
-    pub(super) fn restart_template_when_silent(&self, profile: &mut VpsSpec) {
+    pub(super) fn restart_template_when_silent(&self, profile: &mut ServerSpec) {
         if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str()) {
-            profile.set(VpsOption::RestartWhenSilent(true));
+            profile.set(ServerOption::RestartWhenSilent(true));
         }
     }
 
     /// The check that a server has to pass; `None`: its silence is no fault.
-    pub fn required_check(&self, vps: &Vps) -> Option<HealthCheckSetting> {
-        match VpsOption::check(&vps.profile.options).cloned().unwrap_or_default() {
+    pub fn required_check(&self, server: &Server) -> Option<HealthCheckSetting> {
+        match ServerOption::check(&server.profile.options).cloned().unwrap_or_default() {
             HealthCheckSetting::Auto => {
-                let is_telephone_system = TELEPHONE_TEMPLATES.contains(&vps.profile.origin.as_str());
-                let port = self.sip_port(vps.id).or(is_telephone_system.then_some(DEFAULT_SIP_PORT));
+                let is_telephone_system = TELEPHONE_TEMPLATES.contains(&server.profile.origin.as_str());
+                let port = self.sip_port(server.id).or(is_telephone_system.then_some(DEFAULT_SIP_PORT));
                 port.map(HealthCheckSetting::Sip)
             }
             HealthCheckSetting::Off => None,
@@ -56,22 +56,22 @@ impl Compute {
     }
 
     /// Whether a server has to pass a check, and is known to have SIP.
-    pub fn is_telephone_system(&self, vps: &Vps) -> bool {
-        self.required_check(vps)
-            .is_some_and(|check| matches!(check, HealthCheckSetting::Sip(_)) || self.sip_port(vps.id).is_some())
+    pub fn is_telephone_system(&self, server: &Server) -> bool {
+        self.required_check(server)
+            .is_some_and(|check| matches!(check, HealthCheckSetting::Sip(_)) || self.sip_port(server.id).is_some())
     }
 
     /// The port on which a server has answered its host's OPTIONS.
-    pub fn sip_port(&self, vps: VpsId) -> Option<u16> {
-        self.service_facts.get(&vps)?.sip_port
+    pub fn sip_port(&self, server: ServerId) -> Option<u16> {
+        self.service_facts.get(&server)?.sip_port
     }
 
     /// Whether the cluster would restart this server now if it were silent.
-    pub fn may_restart_when_silent(&self, vps: &Vps, now: Timestamp) -> bool {
-        let restarts = self.service_facts.get(&vps.id).into_iter().flat_map(|facts| &facts.restarts);
-        VpsOption::restart_when_silent(&vps.profile.options) == Some(&true)
-            && self.required_check(vps).is_some()
-            && self.state_of(vps) == VpsState::Running
+    pub fn may_restart_when_silent(&self, server: &Server, now: Timestamp) -> bool {
+        let restarts = self.service_facts.get(&server.id).into_iter().flat_map(|facts| &facts.restarts);
+        ServerOption::restart_when_silent(&server.profile.options) == Some(&true)
+            && self.required_check(server).is_some()
+            && self.state_of(server) == ServerPhase::Running
             && restarts.filter(|at| now.since(**at) < RESTART_PERIOD).count() < MAX_RESTARTS_WHEN_SILENT
     }
 
@@ -92,30 +92,30 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn record_sip_answer(&self, id: VpsId, port: u16) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(id).filter(|_| self.compute.sip_port(id) != Some(port))?;
-        Some(vec![SipAnswered { subject: vps.subject(), port }.into()])
+    pub(in crate::decide::compute) fn record_sip_answer(&self, id: ServerId, port: u16) -> Option<Vec<Event>> {
+        let server = self.server_of_reporter(id).filter(|_| self.compute.sip_port(id) != Some(port))?;
+        Some(vec![SipAnswered { subject: server.subject(), port }.into()])
     }
 
     /// `since` is when the silent run began, so that a late report does not end the next run.
     pub(in crate::decide::compute) fn restart_silent_server(
         &self,
-        id: VpsId,
+        id: ServerId,
         since: Timestamp,
     ) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(id).filter(|vps| vps.condition.1 == since)?;
+        let server = self.server_of_reporter(id).filter(|server| server.condition.1 == since)?;
         // It only waits for Ceph, and its calls go on.
-        if self.compute.is_shared(&vps.place) && self.compute.pool_broken_since(&vps.place).is_some() {
+        if self.compute.is_shared(&server.place) && self.compute.pool_broken_since(&server.place).is_some() {
             return None;
         }
         // A restart would cancel a person's stop, or end the command of an update.
         if self.compute.waiting_stops(id).next().is_some() || self.compute.is_in_update(id) {
             return None;
         }
-        self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?
+        self.compute.may_restart_when_silent(server, self.now.log).then(|| self.restart(id).ok())?
     }
 
-    pub(in crate::decide::compute) fn server_of_reporter(&self, id: VpsId) -> Option<&'a Vps> {
-        self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)
+    pub(in crate::decide::compute) fn server_of_reporter(&self, id: ServerId) -> Option<&'a Server> {
+        self.compute.server(id).filter(|server| server.place.host == self.command.origin.host)
     }
 }

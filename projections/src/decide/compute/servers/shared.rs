@@ -1,13 +1,13 @@
 //! Shared pools: which hosts have the same one, and what follows a server between them.
 
 use log_format::event::{FailoverMode, JobKind, Leftover, LeftoverKind, RecoveryPoint, PoolRef, Step, StoreKind};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
 use super::placement::Requirements;
 use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// Where another host could continue a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Job {
     }
 }
 
-impl Vps {
+impl Server {
     /// Who takes the server over within a shared pool.
     pub fn shared_failover(&self) -> FailoverMode {
         self.profile.failover().mode().unwrap_or(self.safety.failover)
@@ -67,19 +67,19 @@ impl Compute {
     }
 
     /// The kind of local pool that takes a server's snapshots.
-    pub fn store_of(&self, vps: &Vps) -> Option<StoreKind> {
-        self.pool(&vps.place).map(|pool| pool.kind.inner(vps.profile.engine))
+    pub fn store_of(&self, server: &Server) -> Option<StoreKind> {
+        self.pool(&server.place).map(|pool| pool.kind.inner(server.profile.engine))
     }
 
     /// These needs, for a pool like the server's present one.
-    pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, vps: &Vps, needs: Requirements<'a>) -> Requirements<'a> {
-        let store = self.pool(&vps.place).map(|pool| pool.kind);
-        Requirements { store, location: self.shared_location(&vps.place), ..needs }
+    pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, server: &Server, needs: Requirements<'a>) -> Requirements<'a> {
+        let store = self.pool(&server.place).map(|pool| pool.kind);
+        Requirements { store, location: self.shared_location(&server.place), ..needs }
     }
 
     /// The other hosts that have a server's shared pool, also if they are away.
-    pub fn sharing_hosts<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Recovery<'a>> {
-        self.hosts_sharing(&vps.place)
+    pub fn sharing_hosts<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Recovery<'a>> {
+        self.hosts_sharing(&server.place)
     }
 
     pub(super) fn hosts_sharing<'a>(&'a self, place: &'a PoolRef) -> impl Iterator<Item = Recovery<'a>> {
@@ -98,26 +98,26 @@ impl Compute {
     }
 
     /// All places from which a server could be taken over, the newest data first.
-    pub fn recoveries<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Recovery<'a>> {
-        self.sharing_hosts(vps).chain(self.replicas(vps).rev().map(Recovery::from))
+    pub fn recoveries<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Recovery<'a>> {
+        self.sharing_hosts(server).chain(self.replicas(server).rev().map(Recovery::from))
     }
 
     /// A server's snapshots lie in its image, so they go to its new host with it.
-    pub(in crate::decide::compute) fn move_image(&mut self, vps: VpsId, to: &PoolRef) {
-        let Some(from) = self.vps(vps).map(|vps| vps.place.clone()) else { return };
+    pub(in crate::decide::compute) fn move_image(&mut self, server: ServerId, to: &PoolRef) {
+        let Some(from) = self.server(server).map(|server| server.place.clone()) else { return };
         if self.is_same_shared_pool(&from, to) {
-            self.move_snapshots(vps, &from, to);
+            self.move_snapshots(server, &from, to);
         }
     }
 
-    pub(super) fn move_snapshots(&mut self, vps: VpsId, from: &PoolRef, to: &PoolRef) {
-        let own = self.points_of(vps).iter();
+    pub(super) fn move_snapshots(&mut self, server: ServerId, from: &PoolRef, to: &PoolRef) {
+        let own = self.points_of(server).iter();
         let moves =
             Vec::from_iter(own.map(|point| point.place == *from && self.repository_of(point).is_none()));
-        let points = self.points.get_mut(&vps).into_iter().flatten().zip(moves);
+        let points = self.points.get_mut(&server).into_iter().flatten().zip(moves);
         points.filter(|(_, moves)| *moves).for_each(|(point, _)| point.place = to.clone());
         let is_inside = |own: &Leftover| {
-            own.vps == vps && own.place == *from && matches!(own.remains, LeftoverKind::Snapshot(_))
+            own.server == server && own.place == *from && matches!(own.remains, LeftoverKind::Snapshot(_))
         };
         for (leftover, job) in Vec::from_iter(self.leftovers.extract_if(.., |own, _| is_inside(own))) {
             self.forget_leftover(&leftover);
@@ -127,16 +127,16 @@ impl Compute {
 
     /// Whether a server's snapshots at this place lie in the image that it runs from. They outlive
     /// the removal of its host, since a takeover brings them along.
-    pub(super) fn is_in_used_image(&self, vps: VpsId, place: &PoolRef) -> bool {
-        self.is_shared(place) && self.vps(vps).is_some_and(|vps| vps.place == *place)
+    pub(super) fn is_in_used_image(&self, server: ServerId, place: &PoolRef) -> bool {
+        self.is_shared(place) && self.server(server).is_some_and(|server| server.place == *place)
     }
 
     /// The host and pool that have a leftover now. A snapshot may have moved with its image.
     pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
-        let holder = self.image_to_inherit(leftover.vps, &leftover.place).map(|own| &own.place);
-        let moved = holder.or(self.vps(leftover.vps).map(|vps| &vps.place)).filter(|now| {
+        let holder = self.image_to_inherit(leftover.server, &leftover.place).map(|own| &own.place);
+        let moved = holder.or(self.server(leftover.server).map(|server| &server.place)).filter(|now| {
             matches!(leftover.remains, LeftoverKind::Snapshot(id)
-                if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.vps, id, &leftover.place).is_none())
+                if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.server, id, &leftover.place).is_none())
         });
         Leftover { place: moved.unwrap_or(&leftover.place).clone(), ..*leftover }
     }
@@ -155,23 +155,23 @@ impl Rules<'_> {
 
     /// Refuses a move into a shared pool while another host has the server's image from an earlier
     /// stay there.
-    pub(in crate::decide::compute) fn require_free_image(&self, vps: &Vps, to: &PoolRef) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_free_image(&self, server: &Server, to: &PoolRef) -> Result<(), Refused> {
         let compute = self.compute;
-        if let Some(image) = compute.image_to_inherit(vps.id, to) {
-            let (host, name) = (self.host_name(image.place.host), &vps.profile.name);
+        if let Some(image) = compute.image_to_inherit(server.id, to) {
+            let (host, name) = (self.host_name(image.place.host), &server.profile.name);
             let detail =
                 format!("host {host} is removing earlier data of {name} from that pool; try again later");
             return Err(Refused::Conflict("still_in_use", detail));
         }
-        let points = compute.points_of(vps.id).iter().filter(|point| compute.repository_of(point).is_none());
+        let points = compute.points_of(server.id).iter().filter(|point| compute.repository_of(point).is_none());
         let left = compute
             .leftovers
             .keys()
-            .filter(|own| own.vps == vps.id && !matches!(own.remains, LeftoverKind::Attachment(_)));
+            .filter(|own| own.server == server.id && !matches!(own.remains, LeftoverKind::Attachment(_)));
         let mut places = points.map(|point| &point.place).chain(left.map(|own| &own.place));
         match places.find(|place| place.host != to.host && compute.is_same_shared_pool(place, to)) {
-            Some(other) if !compute.is_same_shared_pool(&vps.place, to) => {
-                let (host, name) = (self.host_name(other.host), &vps.profile.name);
+            Some(other) if !compute.is_same_shared_pool(&server.place, to) => {
+                let (host, name) = (self.host_name(other.host), &server.profile.name);
                 let detail = format!(
                     "host {host} has earlier data of {name} in that pool; move it with `--to {host}`, or remove \
                      what `palisade server points {name}` lists there"

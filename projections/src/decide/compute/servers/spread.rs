@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{JobKind, PoolRef, SnapshotPurpose, VpsSpec};
-use log_format::ids::{HostId, VpsId};
+use log_format::event::{JobKind, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::ids::{HostId, ServerId};
 
 use super::placement::Requirements;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// The most moves that one balance proposes, since all of them copy their data at once.
 pub const MAX_BALANCE_MOVES: usize = 16;
@@ -39,18 +39,18 @@ impl MoveReason {
 /// Where servers and their copies are or are going, and the memory that they take there.
 #[derive(Debug, Clone, Default)]
 pub(in crate::decide::compute) struct Loads {
-    hosts: BTreeMap<VpsId, HostId>,
-    targets: BTreeMap<VpsId, HostId>,
+    hosts: BTreeMap<ServerId, HostId>,
+    targets: BTreeMap<ServerId, HostId>,
     booked: BTreeMap<HostId, u64>,
     /// The memory of the first host's servers whose copies are on the second.
     standby: BTreeMap<(HostId, HostId), u64>,
     /// Both hold each pair in both orders, whichever server has named the other.
-    apart: BTreeSet<(VpsId, VpsId)>,
-    together: BTreeSet<(VpsId, VpsId)>,
+    apart: BTreeSet<(ServerId, ServerId)>,
+    together: BTreeSet<(ServerId, ServerId)>,
 }
 
-fn paired_with(pairs: &BTreeSet<(VpsId, VpsId)>, id: VpsId) -> impl Iterator<Item = VpsId> {
-    pairs.range((id, VpsId::new([0; 16]))..=(id, VpsId::new([u8::MAX; 16]))).map(|(_, other)| *other)
+fn paired_with(pairs: &BTreeSet<(ServerId, ServerId)>, id: ServerId) -> impl Iterator<Item = ServerId> {
+    pairs.range((id, ServerId::new([0; 16]))..=(id, ServerId::new([u8::MAX; 16]))).map(|(_, other)| *other)
 }
 
 impl Loads {
@@ -58,7 +58,7 @@ impl Loads {
     pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
         let mut loads = Self::as_asked(compute);
         for network in compute.networks().filter(|network| compute.ends_at_each_host(network)) {
-            let mut servers = compute.servers_on(network).map(|vps| vps.id);
+            let mut servers = compute.servers_on(network).map(|server| server.id);
             let Some(first) = servers.next() else { continue };
             loads.together.extend(servers.flat_map(|other| [(first, other), (other, first)]));
         }
@@ -68,27 +68,27 @@ impl Loads {
     fn as_asked(compute: &Compute) -> Self {
         let mut loads = Self::default();
         for job in compute.open_jobs() {
-            let Some((id, to)) = job.vps().zip(job.work.target()) else { continue };
+            let Some((id, to)) = job.server().zip(job.work.target()) else { continue };
             if job.changes_host() {
                 loads.hosts.insert(id, to.host);
             } else if matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. }) {
                 loads.targets.insert(id, to.host);
             }
         }
-        for vps in compute.servers() {
-            let host = *loads.hosts.entry(vps.id).or_insert(vps.place.host);
-            *loads.booked.entry(host).or_default() += vps.profile.memory_bytes;
-            let newest = compute.replicas(vps).next_back().map(|point| point.place.host);
-            if let Some(target) = loads.targets.get(&vps.id).copied().or(newest) {
-                loads.targets.insert(vps.id, target);
-                *loads.standby.entry((vps.place.host, target)).or_default() += vps.profile.memory_bytes;
+        for server in compute.servers() {
+            let host = *loads.hosts.entry(server.id).or_insert(server.place.host);
+            *loads.booked.entry(host).or_default() += server.profile.memory_bytes;
+            let newest = compute.replicas(server).next_back().map(|point| point.place.host);
+            if let Some(target) = loads.targets.get(&server.id).copied().or(newest) {
+                loads.targets.insert(server.id, target);
+                *loads.standby.entry((server.place.host, target)).or_default() += server.profile.memory_bytes;
             }
-            loads.relate(vps.id, &vps.profile);
+            loads.relate(server.id, &server.profile);
         }
         loads
     }
 
-    fn relate(&mut self, id: VpsId, spec: &VpsSpec) {
+    fn relate(&mut self, id: ServerId, spec: &ServerSpec) {
         self.apart.extend(spec.apart_from().iter().flat_map(|other| [(id, *other), (*other, id)]));
         self.together.extend(spec.together_with().iter().flat_map(|other| [(id, *other), (*other, id)]));
     }
@@ -98,15 +98,15 @@ impl Loads {
     }
 
     /// The memory of a host's servers after the failover of this one's host, with this one.
-    pub(in crate::decide::compute) fn after_failover(&self, vps: &Vps, host: HostId) -> u64 {
-        let standby = self.standby.get(&(vps.place.host, host)).copied().unwrap_or_default();
-        let is_counted = self.targets.get(&vps.id) == Some(&host);
-        self.booked(host) + standby + if is_counted { 0 } else { vps.profile.memory_bytes }
+    pub(in crate::decide::compute) fn after_failover(&self, server: &Server, host: HostId) -> u64 {
+        let standby = self.standby.get(&(server.place.host, host)).copied().unwrap_or_default();
+        let is_counted = self.targets.get(&server.id) == Some(&host);
+        self.booked(host) + standby + if is_counted { 0 } else { server.profile.memory_bytes }
     }
 
     /// How many servers are on a host although they are to stay apart from this one, and how many
     /// are elsewhere although they are to stay with it.
-    pub(in crate::decide::compute) fn affinity_violations(&self, id: VpsId, host: HostId) -> (usize, usize) {
+    pub(in crate::decide::compute) fn affinity_violations(&self, id: ServerId, host: HostId) -> (usize, usize) {
         let hosts = |pairs| paired_with(pairs, id).filter_map(|other| self.hosts.get(&other));
         (
             hosts(&self.apart).filter(|own| **own == host).count(),
@@ -115,18 +115,18 @@ impl Loads {
     }
 
     /// The same after a failover to a host. Of servers that stay together, the first one chooses.
-    pub(in crate::decide::compute) fn affinity_violations_of_copy(&self, vps: &Vps, host: HostId) -> (usize, usize) {
-        let before = paired_with(&self.together, vps.id).filter(|other| *other < vps.id);
-        let beside = before.filter(|other| self.hosts.get(other) == Some(&vps.place.host));
+    pub(in crate::decide::compute) fn affinity_violations_of_copy(&self, server: &Server, host: HostId) -> (usize, usize) {
+        let before = paired_with(&self.together, server.id).filter(|other| *other < server.id);
+        let beside = before.filter(|other| self.hosts.get(other) == Some(&server.place.host));
         let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|own| *own != host));
-        (self.affinity_violations(vps.id, host).0, elsewhere.count())
+        (self.affinity_violations(server.id, host).0, elsewhere.count())
     }
 
-    fn shift(&mut self, vps: &Vps, to: HostId) {
-        if let Some(from) = self.hosts.insert(vps.id, to) {
-            self.booked.entry(from).and_modify(|bytes| *bytes -= vps.profile.memory_bytes);
+    fn shift(&mut self, server: &Server, to: HostId) {
+        if let Some(from) = self.hosts.insert(server.id, to) {
+            self.booked.entry(from).and_modify(|bytes| *bytes -= server.profile.memory_bytes);
         }
-        *self.booked.entry(to).or_default() += vps.profile.memory_bytes;
+        *self.booked.entry(to).or_default() += server.profile.memory_bytes;
     }
 }
 
@@ -138,39 +138,39 @@ impl Compute {
     }
 
     /// The servers that are not apart from others, or together with them, as their settings ask.
-    pub fn misplaced(&self) -> Vec<&Vps> {
+    pub fn misplaced(&self) -> Vec<&Server> {
         let loads = Loads::as_asked(self);
-        self.servers().filter(|vps| loads.affinity_violations(vps.id, vps.place.host) != (0, 0)).collect()
+        self.servers().filter(|server| loads.affinity_violations(server.id, server.place.host) != (0, 0)).collect()
     }
 
     /// The moves that put servers where their settings ask, and then even out the hosts' memory.
-    pub fn balance(&self) -> Vec<(&Vps, HostId, MoveReason)> {
+    pub fn balance(&self) -> Vec<(&Server, HostId, MoveReason)> {
         let busy = BTreeSet::from_iter(
-            self.open_jobs().filter(|job| job.run().is_none()).filter_map(|job| job.vps()),
+            self.open_jobs().filter(|job| job.run().is_none()).filter_map(|job| job.server()),
         );
-        let can_move = |vps: &&Vps| {
-            !busy.contains(&vps.id)
-                && !self.is_away(vps.place.host)
-                && self.taken_over_by(vps.id).is_none()
-                && !self.networks_of(&vps.profile).any(|network| self.ends_at_each_host(network))
+        let can_move = |server: &&Server| {
+            !busy.contains(&server.id)
+                && !self.is_away(server.place.host)
+                && self.taken_over_by(server.id).is_none()
+                && !self.networks_of(&server.profile).any(|network| self.ends_at_each_host(network))
         };
-        let places = |vps: &Vps| {
-            let needs = self.in_like_pool(vps, Requirements::of(&vps.profile));
+        let places = |server: &Server| {
+            let needs = self.in_like_pool(server, Requirements::of(&server.profile));
             let others =
-                self.engine_hosts().filter(|host| *host != vps.place.host && !self.is_draining(*host));
+                self.engine_hosts().filter(|host| *host != server.place.host && !self.is_draining(*host));
             Vec::from_iter(
                 others
                     .filter_map(|host| self.usable_pool(host, needs))
                     .filter(|place| !self.is_nearly_full(place)),
             )
         };
-        let mut free = Vec::from_iter(self.servers().filter(can_move).map(|vps| (vps, places(vps))));
+        let mut free = Vec::from_iter(self.servers().filter(can_move).map(|server| (server, places(server))));
         let (mut loads, mut moves) = (Loads::of(self), Vec::new());
         while moves.len() < MAX_BALANCE_MOVES {
-            let all = free.iter().flat_map(|(vps, places)| places.iter().map(move |place| (*vps, place)));
+            let all = free.iter().flat_map(|(server, places)| places.iter().map(move |place| (*server, place)));
             let gains = all
-                .filter_map(|(vps, place)| Some((self.gain_of_move(vps, place, &loads)?, vps, place.host)));
-            let Some((((apart, together), ..), vps, to)) = gains.max_by_key(|(gain, ..)| *gain) else {
+                .filter_map(|(server, place)| Some((self.gain_of_move(server, place, &loads)?, server, place.host)));
+            let Some((((apart, together), ..), server, to)) = gains.max_by_key(|(gain, ..)| *gain) else {
                 break;
             };
             let reason = match (apart, together) {
@@ -178,9 +178,9 @@ impl Compute {
                 (_, 1..) => MoveReason::Together,
                 _ => MoveReason::Load,
             };
-            loads.shift(vps, to);
-            free.retain(|(other, _)| other.id != vps.id);
-            moves.push((vps, to, reason));
+            loads.shift(server, to);
+            free.retain(|(other, _)| other.id != server.id);
+            moves.push((server, to, reason));
         }
         moves
     }
@@ -189,19 +189,19 @@ impl Compute {
     /// that has most of the data. `None`: it is no good.
     fn gain_of_move(
         &self,
-        vps: &Vps,
+        server: &Server,
         place: &PoolRef,
         loads: &Loads,
     ) -> Option<((usize, usize), u128, bool)> {
-        let (from, to) = (vps.place.host, place.host);
-        let (before, after) = (loads.affinity_violations(vps.id, from), loads.affinity_violations(vps.id, to));
+        let (from, to) = (server.place.host, place.host);
+        let (before, after) = (loads.affinity_violations(server.id, from), loads.affinity_violations(server.id, to));
         let mended = (before.0.checked_sub(after.0)?, before.1.checked_sub(after.1)?);
-        let shares = [(from, loads.booked(from)), (to, loads.booked(to) + vps.profile.memory_bytes)];
+        let shares = [(from, loads.booked(from)), (to, loads.booked(to) + server.profile.memory_bytes)];
         let [now, then] = shares.map(|(host, bytes)| self.share_of(host, bytes));
         // A move interrupts a server, so a gain of less than half of its size is not worth it.
-        let is_relief = then + self.share_of(to, vps.profile.memory_bytes) / 2 <= now;
-        ((mended != (0, 0) || is_relief) && self.has_room_beside(place, &vps.profile, loads.booked(to)))
-            .then(|| (mended, now.saturating_sub(then), loads.targets.get(&vps.id) == Some(&to)))
+        let is_relief = then + self.share_of(to, server.profile.memory_bytes) / 2 <= now;
+        ((mended != (0, 0) || is_relief) && self.has_room_beside(place, &server.profile, loads.booked(to)))
+            .then(|| (mended, now.saturating_sub(then), loads.targets.get(&server.id) == Some(&to)))
     }
 }
 

@@ -7,7 +7,7 @@ use log_format::event::{
     ProblemCode, Protocol, HealthCheckSetting, Step, TestAccount, TestCall, TestCallFault, TestCallMade,
     TestCallOccasion, TestCallSet, TestCallSetting,
 };
-use log_format::ids::{JobId, SecretId, VpsId};
+use log_format::ids::{JobId, SecretId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ use crate::decide::Refused;
 use crate::decide::compute::command::TestCallCommand;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// How long after a failover or a rollback the call waits. Servers that still boot come first.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
@@ -79,22 +79,22 @@ impl TestCalls {
 
 impl Compute {
     /// What the log knows of a server's test calls.
-    pub fn test_calls(&self, vps: VpsId) -> &TestCalls {
-        self.service_facts.get(&vps).map_or(&NO_CALLS, |facts| &facts.test_calls)
+    pub fn test_calls(&self, server: ServerId) -> &TestCalls {
+        self.service_facts.get(&server).map_or(&NO_CALLS, |facts| &facts.test_calls)
     }
 
     /// Why a server can get no test call, with the remedy. Only its host knows whether a container
     /// has the account of the templates.
-    pub fn why_no_test_call(&self, vps: &Vps) -> Option<String> {
-        let name = &vps.profile.name;
-        let setting = &self.test_calls(vps.id).setting;
+    pub fn why_no_test_call(&self, server: &Server) -> Option<String> {
+        let name = &server.profile.name;
+        let setting = &self.test_calls(server.id).setting;
         if !self.has(Feature::TestCalls) {
             Some("test calls begin once all hosts are upgraded".to_owned())
         } else if *setting == TestCallSetting::Off {
             Some(format!("the test calls of {name} are off; `--template` or `--account` switches them on"))
-        } else if vps.profile.addresses().next().is_none() {
+        } else if server.profile.addresses().next().is_none() {
             Some(format!("{name} has no address that a phone could call"))
-        } else if *setting == TestCallSetting::Template && vps.profile.engine != EngineKind::Lxc {
+        } else if *setting == TestCallSetting::Template && server.profile.engine != EngineKind::Lxc {
             Some(no_test_account_text(name))
         } else {
             None
@@ -102,17 +102,17 @@ impl Compute {
     }
 
     /// The port to which a server's test calls go.
-    pub fn test_call_port(&self, vps: &Vps) -> u16 {
-        if let Some(HealthCheckSetting::Sip(port)) = self.required_check(vps) {
+    pub fn test_call_port(&self, server: &Server) -> u16 {
+        if let Some(HealthCheckSetting::Sip(port)) = self.required_check(server) {
             return port;
         }
-        self.sip_port(vps.id).unwrap_or(DEFAULT_SIP_PORT)
+        self.sip_port(server.id).unwrap_or(DEFAULT_SIP_PORT)
     }
 
     /// Whether the copy in a restore test can have the account. An older one may lack it.
     pub fn may_call_copy(&self, job: &Job) -> bool {
         self.point_booted_by(job).is_some_and(|point| {
-            let calls = self.test_calls(point.vps);
+            let calls = self.test_calls(point.server);
             calls.setting == TestCallSetting::Template || calls.set_at < point.taken_at
         })
     }
@@ -123,13 +123,13 @@ impl Compute {
         if log_format::planted::is_on("failed_call_rolls_back") {
             return true;
         }
-        job.vps().is_some_and(|vps| self.test_calls(vps).worked_before == Some(job.id))
+        job.server().is_some_and(|server| self.test_calls(server).worked_before == Some(job.id))
     }
 
     /// Fails a call whose audio a phone outside could not send. The host's own packets pass no forward.
-    pub fn judged_by_forwards(&self, id: VpsId, call: TestCall) -> TestCall {
+    pub fn judged_by_forwards(&self, id: ServerId, call: TestCall) -> TestCall {
         let Some(port) = call.audio_port.filter(|_| call.works()) else { return call };
-        let own = self.forwards().filter(|(vps, _)| vps.id == id).flat_map(|(_, own)| &own.outside.forwards);
+        let own = self.forwards().filter(|(server, _)| server.id == id).flat_map(|(_, own)| &own.outside.forwards);
         let over_udp = Vec::from_iter(own.filter(|forward| forward.protocol == Protocol::Udp));
         let has = |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
         let is_for_audio =
@@ -140,9 +140,9 @@ impl Compute {
     }
 
     /// The failover or rollback that has lately ended, and that no call has followed yet.
-    pub fn task_without_test_call(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
-        let last_call = self.test_calls(vps.id).last.map(|last| last.at);
-        self.recent_jobs(now).filter(|job| job.vps() == Some(vps.id)).find(|job| {
+    pub fn task_without_test_call(&self, server: &Server, now: Timestamp) -> Option<&Job> {
+        let last_call = self.test_calls(server.id).last.map(|last| last.at);
+        self.recent_jobs(now).filter(|job| job.server() == Some(server.id)).find(|job| {
             let Some((ended_at, JobOutcome::Completed)) = job.end else { return false };
             let has_replaced = matches!(job.work, JobKind::Takeover { .. } | JobKind::Rollback { .. });
             last_call < Some(ended_at) && (has_replaced || self.is_failover(job))
@@ -150,18 +150,18 @@ impl Compute {
     }
 
     /// The call that a server's host should make by itself now, and the task that causes it.
-    pub fn due_test_call(&self, vps: &Vps, now: Timestamp) -> Option<(TestCallOccasion, Option<JobId>)> {
-        let serves = self.state_of(vps) == VpsState::Running && self.outages().open_of(vps.id).is_none();
-        if !serves || self.is_in_update(vps.id) || self.why_no_test_call(vps).is_some() {
+    pub fn due_test_call(&self, server: &Server, now: Timestamp) -> Option<(TestCallOccasion, Option<JobId>)> {
+        let serves = self.state_of(server) == ServerPhase::Running && self.outages().open_of(server.id).is_none();
+        if !serves || self.is_in_update(server.id) || self.why_no_test_call(server).is_some() {
             return None;
         }
-        if let Some(job) = self.task_without_test_call(vps, now) {
+        if let Some(job) = self.task_without_test_call(server, now) {
             let is_rollback = matches!(job.work, JobKind::Rollback { .. });
             let occasion = if is_rollback { TestCallOccasion::Rollback } else { TestCallOccasion::Failover };
             let has_settled = job.end.as_ref().is_some_and(|(at, _)| SETTLING_TIME <= now.since(*at));
             return has_settled.then_some((occasion, Some(job.id)));
         }
-        let calls = self.test_calls(vps.id);
+        let calls = self.test_calls(server.id);
         let failed = calls.last.filter(|last| calls.is_trouble(&last.call))?;
         // A wrong password stays wrong, and fail2ban would ban the addresses of the health check.
         let is_harmless = failed.call.fault != Some(TestCallFault::RegistrationRefused);
@@ -169,10 +169,10 @@ impl Compute {
     }
 
     /// Whether an update, an outage or a call that is about to be made says more than the last call.
-    pub(crate) fn is_test_call_overtaken(&self, vps: &Vps, now: Timestamp) -> bool {
-        self.is_in_update(vps.id)
-            || self.outages().open_of(vps.id).is_some()
-            || self.task_without_test_call(vps, now).is_some()
+    pub(crate) fn is_test_call_overtaken(&self, server: &Server, now: Timestamp) -> bool {
+        self.is_in_update(server.id)
+            || self.outages().open_of(server.id).is_some()
+            || self.task_without_test_call(server, now).is_some()
     }
 
     /// The calls with another account say nothing about this one, so they are forgotten.
@@ -205,9 +205,9 @@ pub fn no_test_account_text(name: &str) -> String {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn decide_test_call(&self, id: VpsId, asked: TestCallCommand) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
-        let subject = vps.subject();
+    pub(in crate::decide::compute) fn decide_test_call(&self, id: ServerId, asked: TestCallCommand) -> Decided {
+        let server = self.server(id, Privilege::ServerEdit)?;
+        let subject = server.subject();
         match asked {
             TestCallCommand::Set(setting) if setting == self.compute.test_calls(id).setting => Ok(Vec::new()),
             TestCallCommand::Set(setting) => {
@@ -226,13 +226,13 @@ impl Rules<'_> {
     /// Records a call that a host has made by itself. One that an update has broken ends that update.
     pub(in crate::decide::compute) fn record_test_call(
         &self,
-        id: VpsId,
+        id: ServerId,
         occasion: TestCallOccasion,
         job: Option<JobId>,
         call: TestCall,
     ) -> Option<Vec<Event>> {
-        let vps = self.compute.vps(id).filter(|vps| self.compute.why_no_test_call(vps).is_none())?;
-        let task = job.and_then(|job| self.compute.job(job)).filter(|task| task.vps() == Some(id));
+        let server = self.compute.server(id).filter(|server| self.compute.why_no_test_call(server).is_none())?;
+        let task = job.and_then(|job| self.compute.job(job)).filter(|task| task.server() == Some(id));
         let is_at = |step| task.is_some_and(|task| task.step() == Some(step));
         let is_current = match occasion {
             TestCallOccasion::Request => false,
@@ -247,12 +247,12 @@ impl Rules<'_> {
         };
         let caller = match task {
             Some(task) if occasion == TestCallOccasion::RestoreTest => task.host(),
-            Some(_) | None => vps.place.host,
+            Some(_) | None => server.place.host,
         };
         if !is_current || caller != self.command.origin.host {
             return None;
         }
-        let mut events = vec![TestCallMade { subject: vps.subject(), occasion, job, call }.into()];
+        let mut events = vec![TestCallMade { subject: server.subject(), occasion, job, call }.into()];
         let is_broken = occasion == TestCallOccasion::Update && !call.works();
         if let Some(update) = task.filter(|task| is_broken && self.compute.call_must_work(task)) {
             let detail = format!("its test call worked before the command, and now {call}");

@@ -3,13 +3,13 @@
 use log_format::event::{
     AlwaysCalled, CallBaseline, CallBaselineLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
     PartitionTollsSet, Privilege, Rule, RuleMode, TollStop, TollsAllowed, TrunkPrefixes, Trunks, UsualToll,
-    VpsChanged, VpsOption, VpsSpec,
+    ServerChanged, ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Refused, Settings};
 
 /// Why toll fraud at a server would not be stopped by itself.
@@ -64,7 +64,7 @@ impl Compute {
     }
 
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
-    pub fn fraud_mode(&self, spec: &VpsSpec, settings: &Settings) -> RuleMode {
+    pub fn fraud_mode(&self, spec: &ServerSpec, settings: &Settings) -> RuleMode {
         let own =
             spec.rules.modes.iter().find(|(rule, _)| *rule == Rule::AccountFraud).map(|(_, mode)| *mode);
         own.or_else(|| self.customer_tolls(&spec.partition)?.mode)
@@ -72,7 +72,7 @@ impl Compute {
     }
 
     /// The countries of a server and of its customer, sorted.
-    pub fn always_called(&self, spec: &VpsSpec) -> Vec<Country> {
+    pub fn always_called(&self, spec: &ServerSpec) -> Vec<Country> {
         let of_customer = self.customer_tolls(&spec.partition).map_or(&[][..], |own| &own.always_call.0);
         let mut all = [spec.always_call(), of_customer].concat();
         all.sort();
@@ -81,8 +81,8 @@ impl Compute {
     }
 
     /// What its hosts have learned of a server's calls.
-    pub fn call_baseline(&self, vps: VpsId) -> Option<&CallBaseline> {
-        self.service_facts.get(&vps)?.baseline.as_ref()
+    pub fn call_baseline(&self, server: ServerId) -> Option<&CallBaseline> {
+        self.service_facts.get(&server)?.baseline.as_ref()
     }
 
     /// Whether all hosts can read homes, formats and stops in the log.
@@ -91,53 +91,53 @@ impl Compute {
     }
 
     /// When a user has last found a server's stopped calls legitimate.
-    pub fn tolls_allowed_at(&self, vps: VpsId) -> Timestamp {
-        self.service_facts.get(&vps).map(|facts| facts.tolls_allowed_at).unwrap_or_default()
+    pub fn tolls_allowed_at(&self, server: ServerId) -> Timestamp {
+        self.service_facts.get(&server).map(|facts| facts.tolls_allowed_at).unwrap_or_default()
     }
 
     /// `None` if a burst of the server's calls would be stopped.
-    pub fn toll_gap(&self, vps: &Vps, settings: &Settings) -> Option<TollGap> {
-        let mode = self.fraud_mode(&vps.profile, settings);
+    pub fn toll_gap(&self, server: &Server, settings: &Settings) -> Option<TollGap> {
+        let mode = self.fraud_mode(&server.profile, settings);
         let gaps = [
             (mode == RuleMode::Off, TollGap::Off),
             (mode == RuleMode::Observe, TollGap::Observed),
             (settings.mode != EnforcementMode::Block, TollGap::WatchOnly),
             (!self.keeps_toll_stops(), TollGap::OlderHost),
-            (self.home_country(vps).is_none(), TollGap::NoHome),
-            (self.confirmed_dialling(vps).is_none(), TollGap::Unconfirmed),
+            (self.home_country(server).is_none(), TollGap::NoHome),
+            (self.confirmed_dialling(server).is_none(), TollGap::Unconfirmed),
         ];
         gaps.into_iter().find_map(|(is_so, gap)| is_so.then_some(gap))
     }
 
     /// What the filter of a server's port needs in order to stop calls; nothing while it stops
     /// none.
-    pub fn toll_options(&self, spec: &VpsSpec) -> Vec<VpsOption> {
+    pub fn toll_options(&self, spec: &ServerSpec) -> Vec<ServerOption> {
         if !spec.stops_tolls() {
             return Vec::new();
         }
-        let vps = self.servers().find(|vps| vps.profile.name == spec.name);
-        let home = spec.home_country().or_else(|| self.home_country(vps?));
-        let prefixes = vps.map_or_else(|| spec.trunk_prefixes().to_vec(), |vps| self.trunk_prefixes(vps));
+        let server = self.servers().find(|server| server.profile.name == spec.name);
+        let home = spec.home_country().or_else(|| self.home_country(server?));
+        let prefixes = server.map_or_else(|| spec.trunk_prefixes().to_vec(), |server| self.trunk_prefixes(server));
         let mut options = vec![
-            VpsOption::HomeOnly(spec.is_home_only()),
-            VpsOption::HomeCountry(HomeCountry(home)),
-            VpsOption::AlwaysCall(AlwaysCalled(self.always_called(spec))),
-            VpsOption::TrunkPrefixes(TrunkPrefixes(prefixes)),
-            VpsOption::TollStop(spec.toll_stop().cloned().unwrap_or_default()),
+            ServerOption::HomeOnly(spec.is_home_only()),
+            ServerOption::HomeCountry(HomeCountry(home)),
+            ServerOption::AlwaysCall(AlwaysCalled(self.always_called(spec))),
+            ServerOption::TrunkPrefixes(TrunkPrefixes(prefixes)),
+            ServerOption::TollStop(spec.toll_stop().cloned().unwrap_or_default()),
         ];
         options.retain(|option| !option.is_default());
         options
     }
 
     /// The settings that fraud leads to at a server; `None`: it is only told.
-    pub fn restriction(&self, vps: &Vps, settings: &Settings) -> Option<VpsSpec> {
+    pub fn restriction(&self, server: &Server, settings: &Settings) -> Option<ServerSpec> {
         let is_enforced = settings.mode == EnforcementMode::Block
-            && self.fraud_mode(&vps.profile, settings) == RuleMode::Enforce;
-        let is_open = vps.profile.trunks() == Trunks::On && !vps.profile.is_home_only();
-        let home = self.home_country(vps).filter(|_| is_enforced && is_open)?;
-        let mut after = vps.profile.clone();
-        after.set(VpsOption::HomeOnly(true));
-        after.set(VpsOption::HomeCountry(HomeCountry(Some(home))));
+            && self.fraud_mode(&server.profile, settings) == RuleMode::Enforce;
+        let is_open = server.profile.trunks() == Trunks::On && !server.profile.is_home_only();
+        let home = self.home_country(server).filter(|_| is_enforced && is_open)?;
+        let mut after = server.profile.clone();
+        after.set(ServerOption::HomeOnly(true));
+        after.set(ServerOption::HomeCountry(HomeCountry(Some(home))));
         Some(after)
     }
 
@@ -147,7 +147,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_customer_tolls(&mut self, set: &PartitionTollsSet) {
         self.tolls.insert(set.partition.clone(), set.clone());
-        self.renew_toll_filters(|vps| vps.profile.partition == set.partition);
+        self.renew_toll_filters(|server| server.profile.partition == set.partition);
     }
 
     pub(in crate::decide::compute) fn apply_tolls_allowed(&mut self, allowed: &TollsAllowed, at: Timestamp) {
@@ -164,10 +164,10 @@ impl Compute {
     }
 
     /// Has the hosts write the filters of these servers again, as far as they stop calls.
-    pub(super) fn renew_toll_filters(&mut self, is_concerned: impl Fn(&Vps) -> bool) {
-        let is_due = |vps: &&Vps| vps.is_on && vps.profile.stops_tolls() && is_concerned(vps);
-        for id in Vec::from_iter(self.servers().filter(is_due).map(|vps| vps.id)) {
-            self.change_desired_state(id, |vps| vps.is_outdated = true);
+    pub(super) fn renew_toll_filters(&mut self, is_concerned: impl Fn(&Server) -> bool) {
+        let is_due = |server: &&Server| server.is_on && server.profile.stops_tolls() && is_concerned(server);
+        for id in Vec::from_iter(self.servers().filter(is_due).map(|server| server.id)) {
+            self.change_desired_state(id, |server| server.is_outdated = true);
         }
     }
 }
@@ -175,68 +175,68 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn record_baseline(
         &self,
-        id: VpsId,
+        id: ServerId,
         baseline: CallBaseline,
     ) -> Option<Vec<Event>> {
         let is_news = self.compute.call_baseline(id).is_none_or(|known| known.at < baseline.at);
         let is_sound =
             baseline.usual.len() <= CallBaseline::MAX_USUAL && baseline.usual.is_sorted_by_key(|own| own.toll);
-        let vps = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
-        Some(vec![CallBaselineLearned { subject: vps.subject(), baseline }.into()])
+        let server = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
+        Some(vec![CallBaselineLearned { subject: server.subject(), baseline }.into()])
     }
 
-    pub(in crate::decide::compute) fn stop_fraud(&self, id: VpsId) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(id)?;
-        let after = self.compute.restriction(vps, &self.model.settings)?;
-        Some(vec![VpsChanged { vps: id, before: vps.profile.clone(), after, is_live: false }.into()])
+    pub(in crate::decide::compute) fn stop_fraud(&self, id: ServerId) -> Option<Vec<Event>> {
+        let server = self.server_of_reporter(id)?;
+        let after = self.compute.restriction(server, &self.model.settings)?;
+        Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
     /// A stop that only narrows is taken in any mode, and one that grows only without a gap.
-    pub(in crate::decide::compute) fn stop_burst(&self, id: VpsId, stop: TollStop) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(id)?;
-        let before = vps.profile.toll_stop();
+    pub(in crate::decide::compute) fn stop_burst(&self, id: ServerId, stop: TollStop) -> Option<Vec<Event>> {
+        let server = self.server_of_reporter(id)?;
+        let before = server.profile.toll_stop();
         let narrows = before.is_some_and(|before| stop == TollStop { spared: None, ..before.clone() });
         let is_new = before.map_or(self.compute.tolls_allowed_at(id), |before| before.since) < stop.since;
-        let is_open = vps.profile.trunks() == Trunks::On;
-        let gap = self.compute.toll_gap(vps, &self.model.settings);
+        let is_open = server.profile.trunks() == Trunks::On;
+        let gap = self.compute.toll_gap(server, &self.model.settings);
         // A restricted server needs no confirmation, and its filter learns the forms of the burst.
-        let may_stop = gap.is_none() || (gap == Some(TollGap::Unconfirmed) && vps.profile.is_home_only());
+        let may_stop = gap.is_none() || (gap == Some(TollGap::Unconfirmed) && server.profile.is_home_only());
         let grows = is_new && is_open && may_stop && !stop.burst.is_empty();
         ((narrows || grows) && stop.is_sound() && before != Some(&stop)).then_some(())?;
-        let mut after = vps.profile.clone();
-        after.set(VpsOption::TollStop(stop));
-        Some(vec![VpsChanged { vps: id, before: vps.profile.clone(), after, is_live: false }.into()])
+        let mut after = server.profile.clone();
+        after.set(ServerOption::TollStop(stop));
+        Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
-    pub(in crate::decide::compute) fn allow_tolls(&self, id: VpsId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
-        let before = vps.profile.clone();
+    pub(in crate::decide::compute) fn allow_tolls(&self, id: ServerId) -> Decided {
+        let server = self.server(id, Privilege::ServerEdit)?;
+        let before = server.profile.clone();
         if !before.stops_tolls() {
             let text = format!("no destination is stopped at {}", before.name);
             return Err(Refused::Conflict("nothing_stopped", text));
         }
         let mut after = before.clone();
-        after.set(VpsOption::HomeOnly(false));
-        after.set(VpsOption::TollStop(TollStop::default()));
-        self.settle_tolls(vps, &mut after)?;
+        after.set(ServerOption::HomeOnly(false));
+        after.set(ServerOption::TollStop(TollStop::default()));
+        self.settle_tolls(server, &mut after)?;
         let tolls = before.toll_stop().map(|stop| stop.burst.clone()).unwrap_or_default();
         Ok(vec![
-            TollsAllowed { subject: vps.subject(), tolls }.into(),
-            VpsChanged { vps: id, before, after, is_live: false }.into(),
+            TollsAllowed { subject: server.subject(), tolls }.into(),
+            ServerChanged { server: id, before, after, is_live: false }.into(),
         ])
     }
 
     /// Completes a change of a server. Under `enforce`, only the provider lets it call more.
-    pub(super) fn settle_tolls(&self, vps: &Vps, after: &mut VpsSpec) -> Result<(), Refused> {
-        let before = &vps.profile;
+    pub(super) fn settle_tolls(&self, server: &Server, after: &mut ServerSpec) -> Result<(), Refused> {
+        let before = &server.profile;
         // The home goes into the settings, so that a copy in another cluster has the same one.
         if after.is_home_only() && after.home_country().is_none() {
             let advice = "needs a home country, and none is known; add one such as --home-country DE";
             let (home, _) =
-                self.compute.inherited_home(vps).ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
-            after.set(VpsOption::HomeCountry(HomeCountry(Some(home))));
+                self.compute.inherited_home(server).ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
+            after.set(ServerOption::HomeCountry(HomeCountry(Some(home))));
         }
-        let home = self.compute.home_country(vps);
+        let home = self.compute.home_country(server);
         let is_looser = (before.is_home_only() && !after.is_home_only())
             || (before.toll_stop().is_some() && after.toll_stop().is_none())
             || after.trunk_prefixes().iter().any(|new| !before.trunk_prefixes().contains(new))

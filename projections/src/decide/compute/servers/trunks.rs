@@ -2,26 +2,26 @@
 //! that has registered last, so a copy beside its original would take the customer's calls.
 
 use log_format::event::{
-    Event, Feature, Output, RecoveryPoint, SnapshotPurpose, SourceState, Step, Trunks, VpsChanged, VpsOption, VpsSpec,
+    Event, Feature, Output, RecoveryPoint, SnapshotPurpose, SourceState, Step, Trunks, ServerChanged, ServerOption, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 /// How many removed servers a cluster remembers. An export of an earlier one counts as foreign.
 const MAX_REMOVED: usize = 4_096;
 
 impl Compute {
     /// The first server that had the data of this one, which may be deleted or a source's.
-    pub(in crate::decide::compute) fn ancestor_of(&self, id: VpsId) -> VpsId {
+    pub(in crate::decide::compute) fn ancestor_of(&self, id: ServerId) -> ServerId {
         let reported = || Some(self.reported_state_of(id)?.settings.as_ref()?.ancestor);
         self.history_of(id).map(|history| history.ancestor).or_else(reported).unwrap_or(id)
     }
 
-    pub(in crate::decide::compute) fn note_ancestor(&mut self, id: VpsId, of: VpsId) {
+    pub(in crate::decide::compute) fn note_ancestor(&mut self, id: ServerId, of: ServerId) {
         let ancestor = self.ancestor_of(of);
-        self.servers.entry(id).and_modify(|vps| vps.history.ancestor = ancestor);
+        self.servers.entry(id).and_modify(|server| server.history.ancestor = ancestor);
         if let Some(spec) = self.last_granted(of).cloned() {
             self.pass_certificate_on(&spec, ancestor);
         }
@@ -29,23 +29,23 @@ impl Compute {
 
     /// Whether the server `of`, or another one with its data and its trunks, exists here or in a
     /// paired cluster. The server `own` does not count.
-    pub(in crate::decide::compute) fn has_twin(&self, of: VpsId, own: Option<VpsId>) -> bool {
+    pub(in crate::decide::compute) fn has_twin(&self, of: ServerId, own: Option<ServerId>) -> bool {
         let ancestor = self.ancestor_of(of);
-        let is_twin = |vps: &Vps| {
-            let has_trunks = !vps.profile.nics.is_empty() && vps.profile.trunks() == Trunks::On;
-            vps.id == of || (vps.history.ancestor == ancestor && has_trunks)
+        let is_twin = |server: &Server| {
+            let has_trunks = !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
+            server.id == of || (server.history.ancestor == ancestor && has_trunks)
         };
-        let is_at_source = |id: &VpsId| {
+        let is_at_source = |id: &ServerId| {
             self.ancestor_of(*id) == ancestor
                 && self.reported_state_of(*id).is_none_or(|reported| reported.state != SourceState::Deleted)
         };
         let mut of_sources = self.sites.servers.keys().chain(self.sites.reported.keys());
-        self.servers().any(|vps| Some(vps.id) != own && is_twin(vps))
+        self.servers().any(|server| Some(server.id) != own && is_twin(server))
             || of_sources.any(|id| Some(*id) != own && is_at_source(id))
             || self.deleted.values().any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
     }
 
-    pub(in crate::decide::compute) fn note_removed(&mut self, id: VpsId) {
+    pub(in crate::decide::compute) fn note_removed(&mut self, id: ServerId) {
         if !self.has(Feature::AddressProbes) {
             return;
         }
@@ -57,12 +57,12 @@ impl Compute {
 
     /// Whether this cluster would know it if the server `id` still ran: it has had that server, or
     /// its source has told of the deletion. A recovered cluster has only found the backups.
-    fn is_accounted_for(&self, id: VpsId) -> bool {
+    fn is_accounted_for(&self, id: ServerId) -> bool {
         let is_taken_here = |point: &RecoveryPoint| {
             !matches!(point.purpose, SnapshotPurpose::FromSite(_))
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
-        self.vps(id).is_some()
+        self.server(id).is_some()
             || self.removed_servers.contains(&id)
             || self.kept_server(id).is_some()
             || self.points_of(id).iter().any(is_taken_here)
@@ -71,33 +71,33 @@ impl Compute {
 
     /// Switches the trunks off in a copy of the server `of`, if that may run where this cluster
     /// cannot see it. An isolated copy is no exception, since it may get an address later.
-    pub(in crate::decide::compute) fn spare_unseen_original(&self, spec: &mut VpsSpec, of: VpsId) {
+    pub(in crate::decide::compute) fn spare_unseen_original(&self, spec: &mut ServerSpec, of: ServerId) {
         if self.has(Feature::AddressProbes) && !self.is_accounted_for(of) {
-            spec.set(VpsOption::Trunks(Trunks::Off));
+            spec.set(ServerOption::Trunks(Trunks::Off));
         }
     }
 
     /// Lets the settings of a copy of the server `of` share no address and no trunk with another
     /// server. `with_trunks`: a person wants its trunks on all the same.
-    pub(in crate::decide::compute) fn set_apart(&self, spec: &mut VpsSpec, of: VpsId, with_trunks: bool) {
+    pub(in crate::decide::compute) fn set_apart(&self, spec: &mut ServerSpec, of: ServerId, with_trunks: bool) {
         self.drop_held_addresses(spec);
         #[cfg(bug = "copy_keeps_trunks")]
         let with_trunks = with_trunks || log_format::planted::is_on("copy_keeps_trunks");
         if with_trunks {
-            spec.set(VpsOption::Trunks(Trunks::On));
+            spec.set(ServerOption::Trunks(Trunks::On));
         } else if !spec.nics.is_empty() && self.has_twin(of, None) {
-            spec.set(VpsOption::Trunks(Trunks::Off));
+            spec.set(ServerOption::Trunks(Trunks::Off));
         }
     }
 }
 
 /// Switches off the trunks of a new server whose image file has turned out to be an export. Only
 /// its host can tell that, once it has read the file.
-pub(in crate::decide::compute) fn trunks_off_after_export(job: &Job, vps: &Vps) -> Option<Event> {
+pub(in crate::decide::compute) fn trunks_off_after_export(job: &Job, server: &Server) -> Option<Event> {
     if !matches!(job.output_of(Step::MakeVolume), Some(Output::UnpackedExport(_))) {
         return None;
     }
-    let mut after = vps.profile.clone();
-    after.set(VpsOption::Trunks(Trunks::Off));
-    Some(VpsChanged { vps: vps.id, before: vps.profile.clone(), after, is_live: false }.into())
+    let mut after = server.profile.clone();
+    after.set(ServerOption::Trunks(Trunks::Off));
+    Some(ServerChanged { server: server.id, before: server.profile.clone(), after, is_live: false }.into())
 }

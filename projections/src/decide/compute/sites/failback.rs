@@ -10,17 +10,17 @@
 
 use log_format::event::{
     Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
-    Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, ServerLocation, ServerLocationSet,
+    Problem, SiteJudged, SnapshotPurpose, Step, ServerPowerSet, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use crate::decide::Refused;
-use crate::decide::compute::jobs::moves::vps_moved_event;
+use crate::decide::compute::jobs::moves::server_moved_event;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::state::{Compute, Server};
 
 const STEPS: [Step; 5] = [Step::Fetch, Step::LastFetch, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume];
 const STEPS_ON_ANOTHER_HOST: [Step; 3] = [Step::Fetch, Step::LastFetch, Step::ReplaceVolume];
@@ -43,9 +43,9 @@ impl Job {
 
 impl Compute {
     /// The servers that jobs are fetching back from a site.
-    pub fn failbacks_from(&self, site: &str) -> Vec<VpsId> {
+    pub fn failbacks_from(&self, site: &str) -> Vec<ServerId> {
         let own = self.open_jobs().filter(|job| job.is_failback() && job.site.as_deref() == Some(site));
-        own.filter_map(Job::vps).collect()
+        own.filter_map(Job::server).collect()
     }
 
     /// The site with which a new job may have to speak.
@@ -53,16 +53,16 @@ impl Compute {
         if let JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } = &job.work {
             return Some(site.clone());
         }
-        let away = self.taken_over_by(job.vps()?).filter(|_| matches!(job.work, JobKind::Rollback { .. }));
+        let away = self.taken_over_by(job.server()?).filter(|_| matches!(job.work, JobKind::Rollback { .. }));
         away.map(|away| away.site.clone())
     }
 }
 
 impl Rules<'_> {
     /// Refuses to run a server that a site runs.
-    pub(in crate::decide::compute) fn refuse_if_at_site(&self, vps: &Vps) -> Result<(), Refused> {
-        let Some(away) = self.compute.taken_over_by(vps.id) else { return Ok(()) };
-        let (name, site) = (&vps.profile.name, &away.site);
+    pub(in crate::decide::compute) fn refuse_if_at_site(&self, server: &Server) -> Result<(), Refused> {
+        let Some(away) = self.compute.taken_over_by(server.id) else { return Ok(()) };
+        let (name, site) = (&server.profile.name, &away.site);
         let mut detail = format!(
             "the site {site} has taken {name} over; fetch it back with `palisade site failback {site} {name}`"
         );
@@ -76,8 +76,8 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_site_answer(
         &self,
         site: &str,
-        reported: &[(VpsId, RecoveryPointId)],
-        taken_over: Result<Vec<VpsId>, Problem>,
+        reported: &[(ServerId, RecoveryPointId)],
+        taken_over: Result<Vec<ServerId>, Problem>,
     ) -> Decided {
         self.target_site(site)?;
         let problem = taken_over.as_ref().err().map(|problem| Problem::new(problem.code, &problem.detail));
@@ -86,11 +86,11 @@ impl Rules<'_> {
         let mut events =
             Vec::from_iter(is_news.then(|| SiteJudged { site: site.to_owned(), problem }.into()));
         if let Ok(taken_over) = taken_over {
-            let changes = self.compute.servers().map(|vps| self.follow_site(site, vps, reported, &taken_over));
+            let changes = self.compute.servers().map(|server| self.follow_site(site, server, reported, &taken_over));
             events.extend(changes.filter(|own| !own.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
             let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
             let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
-                let (site, subject) = (site.to_owned(), kept.vps.subject());
+                let (site, subject) = (site.to_owned(), kept.server.subject());
                 ServerLocationSet { site, subject, location: ServerLocation::AtSite }.into()
             });
             events.extend(at_site.take(1));
@@ -101,79 +101,79 @@ impl Rules<'_> {
     fn follow_site(
         &self,
         site: &str,
-        vps: &Vps,
-        reported: &[(VpsId, RecoveryPointId)],
-        taken_over: &[VpsId],
+        server: &Server,
+        reported: &[(ServerId, RecoveryPointId)],
+        taken_over: &[ServerId],
     ) -> Vec<Event> {
-        let away = self.compute.sites.away.get(&vps.id);
+        let away = self.compute.sites.away.get(&server.id);
         // A site can name only the servers that were sent to it. An answer says nothing about a
         // failback that its question did not name.
         let is_concerned = match away {
             Some(away) => {
-                away.site == site && away.returned.is_none_or(|last| reported.contains(&(vps.id, last)))
+                away.site == site && away.returned.is_none_or(|last| reported.contains(&(server.id, last)))
             }
-            None => self.compute.sent_to(site).contains(&vps.id) || self.is_sent_to(site, vps),
+            None => self.compute.sent_to(site).contains(&server.id) || self.is_sent_to(site, server),
         };
-        if !is_concerned || self.compute.failbacks_from(site).contains(&vps.id) {
+        if !is_concerned || self.compute.failbacks_from(site).contains(&server.id) {
             return Vec::new();
         }
         let set = |location| {
-            ServerLocationSet { site: site.to_owned(), subject: vps.subject(), location }.into()
+            ServerLocationSet { site: site.to_owned(), subject: server.subject(), location }.into()
         };
-        if !taken_over.contains(&vps.id) {
+        if !taken_over.contains(&server.id) {
             return Vec::from_iter(away.map(|_| set(ServerLocation::AtSource)));
         }
-        let is_news = self.compute.taken_over_by(vps.id).is_none();
+        let is_news = self.compute.taken_over_by(server.id).is_none();
         let stop =
-            vps.is_on.then(|| VpsPowerSet { subject: vps.subject(), is_on: false, grace_seconds: 0 }.into());
+            server.is_on.then(|| ServerPowerSet { subject: server.subject(), is_on: false, grace_seconds: 0 }.into());
         is_news.then(|| set(ServerLocation::AtSite)).into_iter().chain(stop).collect()
     }
 
-    fn is_sent_to(&self, site: &str, vps: &Vps) -> bool {
+    fn is_sent_to(&self, site: &str, server: &Server) -> bool {
         self.compute.plans().any(|plan| {
             matches!(&plan.schedule.destination, log_format::event::Destination::Site(to, _) if to == site)
-                && plan.selects(vps)
+                && plan.selects(server)
         })
     }
 
-    pub(in crate::decide::compute) fn fail_back_from_site(&self, id: VpsId, to: Option<HostId>) -> Decided {
-        let vps = self.vps(id, Privilege::VpsTakeover)?;
+    pub(in crate::decide::compute) fn fail_back_from_site(&self, id: ServerId, to: Option<HostId>) -> Decided {
+        let server = self.server(id, Privilege::ServerTakeover)?;
         self.require_all_partitions()?;
         if self.compute.taken_over_by(id).is_none() {
-            let detail = format!("no site has taken {} over; see `palisade site list`", vps.profile.name);
+            let detail = format!("no site has taken {} over; see `palisade site list`", server.profile.name);
             return Err(Refused::Conflict("not_taken_over", detail));
         }
-        let place = self.place_for_failback(vps, to)?;
-        let steps = if place == vps.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
-        let (job, label) = (self.new_job_id(), self.label_for_replaced_data(vps, "left-behind-")?);
+        let place = self.place_for_failback(server, to)?;
+        let steps = if place == server.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
+        let (job, label) = (self.new_job_id(), self.label_for_replaced_data(server, "left-behind-")?);
         let point = RecoveryPointId::new(self.unique_bytes(b"failback"));
         let mut events =
-            self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
+            self.end_jobs_or_refuse(server, |job| job.run().is_some() || self.waits_for_ever(job))?;
         let work = JobKind::Rollback { point, from: place.clone(), label };
-        events.extend(self.start(Some(vps.subject()), place, work)?);
+        events.extend(self.start(Some(server.subject()), place, work)?);
         events.push(JobPlanned { job, steps, cause: None }.into());
         Ok(events)
     }
 
     /// The pool to which a server comes back: its own, unless another host is named or its own does
     /// not answer. A host that has recovery points of the server then comes first.
-    fn place_for_failback(&self, vps: &Vps, to: Option<HostId>) -> Result<PoolRef, Refused> {
-        let own = self.capabilities_of_active_host(vps.place.host).map(|_| vps.place.clone());
-        let is_bound = to.map_or(own.is_ok(), |to| to == vps.place.host);
+    fn place_for_failback(&self, server: &Server, to: Option<HostId>) -> Result<PoolRef, Refused> {
+        let own = self.capabilities_of_active_host(server.place.host).map(|_| server.place.clone());
+        let is_bound = to.map_or(own.is_ok(), |to| to == server.place.host);
         #[cfg(bug = "failback_needs_its_host")]
         let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");
         if is_bound {
             return own;
         }
-        let store = self.compute.store_of(vps);
+        let store = self.compute.store_of(server);
         let (with_room, any) = (
-            Requirements { store, ..Requirements::with_capacity(&vps.profile) },
-            Requirements { store, ..Requirements::of(&vps.profile) },
+            Requirements { store, ..Requirements::with_capacity(&server.profile) },
+            Requirements { store, ..Requirements::of(&server.profile) },
         );
         if let Some(to) = to {
             return self.place_on(to, with_room);
         }
-        let has_points = |host| self.compute.replicas(vps).any(|point| point.place.host == host);
+        let has_points = |host| self.compute.replicas(server).any(|point| point.place.host == host);
         let other =
             self.place_anywhere(with_room, has_points).or_else(|| self.place_anywhere(with_room, |_| true));
         other.or_else(|| self.place_anywhere(any, |_| true)).map_or(own, Ok)
@@ -187,31 +187,31 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let vps = job.vps().and_then(|id| self.compute.vps(id)).filter(|_| job.is_failback());
-        let (Some(vps), Some(site), Some(last)) = (vps, job.site.clone(), job.source_point()) else { return };
-        let fetched = |point| leftover_in(&job.at, vps.id, LeftoverKind::Snapshot(point));
+        let server = job.server().and_then(|id| self.compute.server(id)).filter(|_| job.is_failback());
+        let (Some(server), Some(site), Some(last)) = (server, job.site.clone(), job.source_point()) else { return };
+        let fetched = |point| leftover_in(&job.at, server.id, LeftoverKind::Snapshot(point));
         leftovers.push(fetched(job.second_point()));
         if *ending != JobOutcome::Completed {
             let may_have_volume =
                 job.is_failback_to_another_host() && self.compute.host_with_blocking_leftover(job).is_none();
             leftovers.extend(
-                may_have_volume.then(|| leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch))),
+                may_have_volume.then(|| leftover_in(&job.at, server.id, LeftoverKind::Volume(job.epoch))),
             );
             return leftovers.push(fetched(last));
         }
         if job.is_failback_to_another_host() {
-            events.push(vps_moved_event(vps, &job.at));
-            leftovers.push(leftover_in(&vps.place, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
+            events.push(server_moved_event(server, &job.at));
+            leftovers.push(leftover_in(&server.place, server.id, LeftoverKind::Diverged(job.epoch, job.point())));
         }
-        let (subject, purpose) = (vps.subject(), SnapshotPurpose::SentToSite(site.clone()));
+        let (subject, purpose) = (server.subject(), SnapshotPurpose::SentToSite(site.clone()));
         let taken_at = self.to_clock_time(self.now.log);
         let point = RecoveryPoint {
-            vps: vps.id,
+            server: server.id,
             id: last,
             place: job.at.clone(),
             purpose,
             taken_at,
-            profile: vps.profile.clone(),
+            profile: server.profile.clone(),
         };
         leftovers.extend(self.bases_displaced_by(&point));
         events.push(RecoveryPointKept { point }.into());
@@ -219,15 +219,15 @@ impl Rules<'_> {
             ServerLocationSet { site, subject: subject.clone(), location: ServerLocation::Returning(last) }
                 .into(),
         );
-        if self.compute.taken_over_by(vps.id).is_none_or(|away| !away.is_off) {
+        if self.compute.taken_over_by(server.id).is_none_or(|away| !away.is_off) {
             events
-                .push(VpsPowerSet { subject, is_on: true, grace_seconds: vps.profile.grace_seconds }.into());
+                .push(ServerPowerSet { subject, is_on: true, grace_seconds: server.profile.grace_seconds }.into());
         }
     }
 
     /// The bases for a site that a new one makes needless, also on the server's former hosts.
     pub(in crate::decide::compute) fn bases_displaced_by(&self, new: &RecoveryPoint) -> Vec<Leftover> {
-        let older = self.compute.points_of(new.vps).iter().rev().filter(|point| point.purpose == new.purpose);
+        let older = self.compute.points_of(new.server).iter().rev().filter(|point| point.purpose == new.purpose);
         older
             .skip(BASES_PER_SITE - 1)
             .filter(|point| !self.is_used_by_open_job(point))

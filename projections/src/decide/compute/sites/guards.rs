@@ -2,10 +2,10 @@
 //! in an archive, a pool, a repository, or the message of a site.
 
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, RecoveryPoint, ServerRemembered, VpsOption,
-    VpsSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, RecoveryPoint, ServerRemembered, ServerOption,
+    ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::servers::options::is_looser;
@@ -14,10 +14,10 @@ use crate::decide::compute::state::Compute;
 impl Compute {
     /// The settings that this cluster has given a server: as it has them now, as its newest copy
     /// has them, or as a restored state had them.
-    pub(in crate::decide::compute) fn granted_to(&self, id: VpsId) -> Option<&VpsSpec> {
+    pub(in crate::decide::compute) fn granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
         let copied = || self.points_of(id).iter().rfind(is_own).map(|point| &point.profile);
-        self.vps(id).map(|vps| &vps.profile).or_else(copied).or_else(|| self.customer_limits.remembered.get(&id))
+        self.server(id).map(|server| &server.profile).or_else(copied).or_else(|| self.customer_limits.remembered.get(&id))
     }
 
     /// The events with which a backup of the cluster's state knows what each server was granted.
@@ -27,21 +27,21 @@ impl Compute {
         );
         ids.sort();
         ids.dedup();
-        let event = |id: &VpsId| {
+        let event = |id: &ServerId| {
             let mut profile = self.granted_to(*id)?.clone();
             let own = self.last_granted(*id).map(|spec| spec.reachability().clone());
-            profile.set(VpsOption::Reachability(own.unwrap_or_default()));
-            Some(ServerRemembered { vps: *id, profile }.into())
+            profile.set(ServerOption::Reachability(own.unwrap_or_default()));
+            Some(ServerRemembered { server: *id, profile }.into())
         };
         ids.into_iter().filter_map(event).collect()
     }
 
     /// Settings from outside, without what would loosen a guard. They keep what the same partition
     /// was `granted`, and the allowed addresses in a customer's own networks.
-    pub(in crate::decide::compute) fn guarded(&self, given: &VpsSpec, granted: Option<&VpsSpec>) -> VpsSpec {
+    pub(in crate::decide::compute) fn guarded(&self, given: &ServerSpec, granted: Option<&ServerSpec>) -> ServerSpec {
         let granted = granted.filter(|granted| granted.partition == given.partition);
-        let mut usual = VpsSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
-        usual.set(VpsOption::AddressFilter(AddressFilter::On));
+        let mut usual = ServerSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
+        usual.set(ServerOption::AddressFilter(AddressFilter::On));
         let is_in_own_network = |address: &AllowedAddress| {
             let mut own =
                 self.networks().filter(|own| own.partition == given.partition && own.partition != SYSTEM);
@@ -54,13 +54,13 @@ impl Compute {
         });
         let mut spec = usual.clone();
         // The default filter is that of servers from before the filter, which is the looser one.
-        for option in given.options.iter().cloned().chain([VpsOption::AddressFilter(given.address_filter())])
+        for option in given.options.iter().cloned().chain([ServerOption::AddressFilter(given.address_filter())])
         {
             if !is_looser(&usual, &option) || granted.is_some_and(|granted| !is_looser(granted, &option)) {
                 spec.set(option);
             }
         }
-        spec.set(VpsOption::AllowedAddresses(AllowedAddresses(allowed)));
+        spec.set(ServerOption::AllowedAddresses(AllowedAddresses(allowed)));
         if granted.is_some_and(|granted| granted.rules == given.rules) {
             spec.rules = given.rules.clone();
         }
@@ -68,9 +68,9 @@ impl Compute {
     }
 
     /// The settings with which a snapshot may run.
-    pub fn guarded_settings_of(&self, point: &RecoveryPoint) -> VpsSpec {
+    pub fn guarded_settings_of(&self, point: &RecoveryPoint) -> ServerSpec {
         match self.facts(point).is_some_and(|facts| facts.is_found) {
-            true => self.guarded(&point.profile, self.granted_to(point.vps)),
+            true => self.guarded(&point.profile, self.granted_to(point.server)),
             false => point.profile.clone(),
         }
     }
@@ -78,9 +78,9 @@ impl Compute {
 
 /// The settings of a manifest that would have loosened a guard of the server which was made from
 /// it, by their names in the API.
-pub fn dropped_settings(given: &VpsSpec, made: &VpsSpec) -> Vec<&'static str> {
-    let options = given.options.iter().filter(|option| !matches!(option, VpsOption::AddressFilter(_)));
-    let filter = VpsOption::AddressFilter(given.address_filter());
+pub fn dropped_settings(given: &ServerSpec, made: &ServerSpec) -> Vec<&'static str> {
+    let options = given.options.iter().filter(|option| !matches!(option, ServerOption::AddressFilter(_)));
+    let filter = ServerOption::AddressFilter(given.address_filter());
     let looser = [&filter].into_iter().chain(options).filter(|option| is_looser(made, option));
-    looser.map(VpsOption::name).chain((given.rules != made.rules).then_some("protection")).collect()
+    looser.map(ServerOption::name).chain((given.rules != made.rules).then_some("protection")).collect()
 }

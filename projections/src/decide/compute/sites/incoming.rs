@@ -3,9 +3,9 @@
 
 use log_format::event::{
     Dataset, DatasetDefined, JobKind, OwnRules, RecoveryPointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
-    SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
+    SnapshotPurpose, Subject, ServerAdded, ServerAdopted, ServerImported, ServerOption, ServerSpec,
 };
-use log_format::ids::{Epoch, VpsId};
+use log_format::ids::{Epoch, ServerId};
 
 use crate::decide::compute::command::{FoundRecoveryPoint, NewImport, IncomingServer, NicRequest};
 use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
@@ -36,16 +36,16 @@ impl Compute {
     }
 
     /// The id in this cluster of the server that a manifest names. A paired cluster has other ids.
-    fn own_id_of(&self, id: VpsId) -> VpsId {
-        let is_known = |own: &VpsId| self.history_of(*own).is_some() || self.source_server(*own).is_some();
+    fn own_id_of(&self, id: ServerId) -> ServerId {
+        let is_known = |own: &ServerId| self.history_of(*own).is_some() || self.source_server(*own).is_some();
         self.sites().map(|state| state.site.other_id(id)).find(is_known).unwrap_or(id)
     }
 
     /// Gives each address of another cluster's server the network that holds it here, if any does.
-    pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: VpsSpec) -> VpsSpec {
+    pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: ServerSpec) -> ServerSpec {
         let partition = spec.partition.clone();
         for own in spec.nics.iter_mut().flat_map(|card| &mut card.addresses) {
-            let holds = |network: &&log_format::event::VpsNetwork| {
+            let holds = |network: &&log_format::event::ServerNetwork| {
                 network.range.contains(&own.address)
                     && [partition.as_str(), SYSTEM].contains(&network.partition.as_str())
             };
@@ -61,17 +61,17 @@ impl Rules<'_> {
     /// Validates settings that come from outside. They keep their networks' names.
     pub(in crate::decide::compute) fn checked_foreign_spec(
         &self,
-        given: &VpsSpec,
+        given: &ServerSpec,
         partition: &str,
-    ) -> Result<VpsSpec, Refused> {
+    ) -> Result<ServerSpec, Refused> {
         check_name("name", &given.name)?;
         check_path("origin", &given.origin)?;
-        if VpsSpec::MAX_NICS < given.nics.len() || VpsSpec::MAX_ADDRESSES < given.addresses().count() {
+        if ServerSpec::MAX_NICS < given.nics.len() || ServerSpec::MAX_ADDRESSES < given.addresses().count() {
             let advice = "has more interfaces or addresses than a server can have: 8 and 32";
             return Err(Refused::invalid("name", &given.name, advice));
         }
         given.addresses().try_for_each(|own| check_name("network", &own.network.to_ascii_lowercase()))?;
-        let mut spec = VpsSpec {
+        let mut spec = ServerSpec {
             partition: partition.to_owned(),
             memory_bytes: checked_memory(given.memory_bytes)?,
             grace_seconds: checked_grace(given.grace_seconds)?,
@@ -92,22 +92,22 @@ impl Rules<'_> {
     /// The same for the settings of another cluster, which loosen no guard here.
     pub(super) fn checked_spec_of_source(
         &self,
-        given: &VpsSpec,
+        given: &ServerSpec,
         partition: &str,
-    ) -> Result<VpsSpec, Refused> {
+    ) -> Result<ServerSpec, Refused> {
         Ok(self.compute.guarded(&self.checked_foreign_spec(given, partition)?, None))
     }
 
     /// What the cluster has granted to the server that a manifest names. A customer gets only what
     /// that server has now, since the provider may have taken something back after a backup.
-    fn granted_to_original(&self, original: Option<VpsId>) -> Option<&VpsSpec> {
-        let original = original.filter(|id| self.is_provider() || self.compute.vps(*id).is_some())?;
+    fn granted_to_original(&self, original: Option<ServerId>) -> Option<&ServerSpec> {
+        let original = original.filter(|id| self.is_provider() || self.compute.server(*id).is_some())?;
         self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.partition))
     }
 
     /// The partition of a newcomer for which the caller names none. A manifest chooses only among a
     /// customer's own, or if the provider vouches for it.
-    fn partition_for<'b>(&'b self, brought: &'b str, granted: Option<&'b VpsSpec>) -> &'b str {
+    fn partition_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
         let brought = Some(brought).filter(|_| self.keeps_settings || !self.is_provider());
         let mut known = granted.map(|spec| spec.partition.as_str()).into_iter().chain(brought);
         known.find(|name| self.check_partition(name).is_ok()).unwrap_or_else(|| self.usual_partition())
@@ -116,9 +116,9 @@ impl Rules<'_> {
     /// Settings from a manifest, as far as the new server may have them.
     pub(in crate::decide::compute) fn admitted(
         &self,
-        given: &VpsSpec,
-        original: Option<VpsId>,
-    ) -> Result<VpsSpec, Refused> {
+        given: &ServerSpec,
+        original: Option<ServerId>,
+    ) -> Result<ServerSpec, Refused> {
         let spec = if self.keeps_settings {
             given.clone()
         } else {
@@ -131,19 +131,19 @@ impl Rules<'_> {
     }
 
     /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
-    fn spec_of(&self, new: IncomingServer, original: Option<VpsId>) -> Result<VpsSpec, Refused> {
+    fn spec_of(&self, new: IncomingServer, original: Option<ServerId>) -> Result<ServerSpec, Refused> {
         let IncomingServer { spec: given, name, partition, card, is_on: _ } = new;
         let granted = self.granted_to_original(original);
         let partition = partition.unwrap_or_else(|| self.partition_for(&given.partition, granted).to_owned());
         self.check_partition(&partition)?;
-        let named = VpsSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
+        let named = ServerSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
         self.check_name_is_free(&named.name)?;
-        if matches!(VpsOption::check(&named.options), Some(HealthCheckSetting::Command(_))) {
-            self.rights.require(Privilege::VpsEnter)?;
+        if matches!(ServerOption::check(&named.options), Some(HealthCheckSetting::Command(_))) {
+            self.rights.require(Privilege::ServerEnter)?;
         }
         let old = self.admitted(&self.checked_foreign_spec(&named, &partition)?, original)?;
         let old = self.compute.with_own_networks(old);
-        let Some(card) = card else { return Ok(VpsSpec { nics: Vec::new(), ..old }) };
+        let Some(card) = card else { return Ok(ServerSpec { nics: Vec::new(), ..old }) };
         let is_unknown = |network: &str| self.former_network(network, &partition).is_none();
         if let Some(first) = old.addresses().next()
             && is_unknown(&first.network)
@@ -172,7 +172,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn import(&self, import: NewImport) -> Decided {
         let NewImport { new, host, pool, original, with_trunks } = import;
-        self.rights.require(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::ServerEdit)?;
         let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
         let (given, mut spec) = (new.spec.clone(), self.spec_of(new, original)?);
         self.refuse_second_unsized_import(&spec)?;
@@ -188,11 +188,11 @@ impl Rules<'_> {
         }?;
         self.check_imported_limits(&place, &spec)?;
         // A customer's manifest must not make his server the twin of somebody else's.
-        let is_own = |original: &VpsId| {
+        let is_own = |original: &ServerId| {
             let ancestor = self.compute.ancestor_of(*original);
-            let mut related = self.compute.servers().filter(|vps| vps.history.ancestor == ancestor);
+            let mut related = self.compute.servers().filter(|server| server.history.ancestor == ancestor);
             let mut copies = self.compute.points_of(*original).iter();
-            related.all(|vps| self.rights.reaches(&vps.profile.partition))
+            related.all(|server| self.rights.reaches(&server.profile.partition))
                 && copies.all(|point| self.rights.reaches(&point.profile.partition))
         };
         let subject =
@@ -202,7 +202,7 @@ impl Rules<'_> {
         let brought = self.bring_reachability((subject.id, &spec), &given, Origin::Manifest(original));
         let mut events = self.add_server(spec, place, is_on, JobKind::Import)?;
         events.extend(brought);
-        events.extend(original.map(|original| VpsImported { subject, original }.into()));
+        events.extend(original.map(|original| ServerImported { subject, original }.into()));
         Ok(events)
     }
 
@@ -222,15 +222,15 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn adopt_server(
         &self,
         place: PoolRef,
-        id: VpsId,
+        id: ServerId,
         epoch: Epoch,
         new: IncomingServer,
     ) -> Decided {
         self.require_adopted_pool(&place)?;
-        self.rights.require(Privilege::VpsEdit)?;
-        let is_left = self.compute.leftovers().any(|(leftover, _)| leftover.vps == id);
-        if self.compute.vps(id).is_some() || is_left || MAX_ADOPTED_EPOCH < epoch {
-            let name = self.compute.vps(id).map_or(&new.spec.name, |vps| &vps.profile.name);
+        self.rights.require(Privilege::ServerEdit)?;
+        let is_left = self.compute.leftovers().any(|(leftover, _)| leftover.server == id);
+        if self.compute.server(id).is_some() || is_left || MAX_ADOPTED_EPOCH < epoch {
+            let name = self.compute.server(id).map_or(&new.spec.name, |server| &server.profile.name);
             let detail = format!("the cluster has {name} already, so this volume is an older one of it");
             return Err(Refused::Conflict("already_exists", detail));
         }
@@ -244,8 +244,8 @@ impl Rules<'_> {
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
         let named = name_all_endpoints(&profile);
         let brought = self.bring_reachability((id, &profile), &given, Origin::Manifest(Some(id)));
-        let added = VpsAdded { vps: id, profile, place, is_on };
-        let adopted = VpsAdopted { subject, epoch: epoch.max(Epoch::new(1)) };
+        let added = ServerAdded { server: id, profile, place, is_on };
+        let adopted = ServerAdopted { subject, epoch: epoch.max(Epoch::new(1)) };
         Ok([added.into(), adopted.into()].into_iter().chain(named).chain(brought).collect())
     }
 
@@ -255,17 +255,17 @@ impl Rules<'_> {
         mut found: Vec<FoundRecoveryPoint>,
     ) -> Decided {
         self.require_adopted_pool(place)?;
-        found.retain(|copy| self.compute.point(copy.vps, copy.point, place).is_none());
+        found.retain(|copy| self.compute.point(copy.server, copy.point, place).is_none());
         let name = self.compute.adopted_dataset_name(place);
         let mut events = Vec::new();
         let mut labels = Vec::new();
         for copy in self.checked_copies(found)? {
-            let is_home = self.compute.vps(copy.vps).is_some_and(|vps| vps.place == *place);
+            let is_home = self.compute.server(copy.server).is_some_and(|server| server.place == *place);
             let label = copy.label.clone().filter(|label| {
                 is_home
                     && check_name("label", label).is_ok()
-                    && self.compute.labelled(copy.vps, label).is_none()
-                    && !labels.contains(&(copy.vps, label.clone()))
+                    && self.compute.labelled(copy.server, label).is_none()
+                    && !labels.contains(&(copy.server, label.clone()))
             });
             // A snapshot in an image goes where its server goes, which a backup does not.
             let is_in_image = self.compute.is_shared(place);
@@ -274,7 +274,7 @@ impl Rules<'_> {
             }
             let label =
                 label.or_else(|| is_in_image.then(|| format!("adopted-{:.8}", copy.point.to_string())));
-            labels.extend(label.clone().map(|label| (copy.vps, label)));
+            labels.extend(label.clone().map(|label| (copy.server, label)));
             let purpose =
                 label.map_or_else(|| SnapshotPurpose::Backup(name.clone()), SnapshotPurpose::Labelled);
             events.push(RecoveryPointKept { point: copy.into_point(place.clone(), purpose) }.into());
@@ -305,17 +305,17 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn checked_copy(&self, copy: FoundRecoveryPoint) -> Result<FoundRecoveryPoint, Refused> {
-        if MAX_FOUND_POINTS <= self.compute.points_of(copy.vps).len() {
+        if MAX_FOUND_POINTS <= self.compute.points_of(copy.server).len() {
             return Err(Refused::Full("copies of one server", MAX_FOUND_POINTS));
         }
-        if self.compute.is_point_of_another(copy.point, copy.vps) {
+        if self.compute.is_point_of_another(copy.point, copy.server) {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
         }
         // A manifest must not hand the copies of a known server to another partition. And a copy
         // that is older than its partition is of a removed customer of the same name.
         let (accounts, named) = (&self.model.accounts, &copy.spec.partition);
         let is_of_named = accounts.has_partition(named) && accounts.partition_since(named) <= copy.taken_at;
-        let known = self.compute.granted_to(copy.vps).map(|spec| &spec.partition);
+        let known = self.compute.granted_to(copy.server).map(|spec| &spec.partition);
         let partition = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);
         let spec = self.checked_foreign_spec(&copy.spec, partition)?;
         Ok(FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })

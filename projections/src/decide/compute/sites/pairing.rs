@@ -6,7 +6,7 @@ use log_format::event::{
     Destination, FailoverPolicy, RecoveryPoint, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
     SiteRemoved, SiteRole, SnapshotPurpose, SourcePolicy, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{Epoch, PairingId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::access::reach::allow;
@@ -45,33 +45,33 @@ impl Compute {
     }
 
     /// The servers of a source, by their ids in this cluster.
-    pub fn servers_of_source<'a>(&'a self, site: &'a str) -> impl Iterator<Item = (VpsId, &'a SourceServer)> {
+    pub fn servers_of_source<'a>(&'a self, site: &'a str) -> impl Iterator<Item = (ServerId, &'a SourceServer)> {
         self.sites.servers.iter().filter(move |(_, own)| own.site == site).map(|(id, own)| (*id, own))
     }
 
     /// What is known of a server that belongs to a source.
-    pub fn source_server(&self, vps: VpsId) -> Option<&SourceServer> {
-        self.sites.servers.get(&vps)
+    pub fn source_server(&self, server: ServerId) -> Option<&SourceServer> {
+        self.sites.servers.get(&server)
     }
 
     /// The recovery points of a source's server, the oldest first.
-    pub fn points_from_site(&self, vps: VpsId) -> impl DoubleEndedIterator<Item = &RecoveryPoint> {
-        self.points_of(vps).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::FromSite(_)))
+    pub fn points_from_site(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &RecoveryPoint> {
+        self.points_of(server).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::FromSite(_)))
     }
 
     /// The newest snapshot of a server that a site has got.
-    pub fn last_sent_to(&self, site: &str, vps: VpsId) -> Option<&RecoveryPoint> {
+    pub fn last_sent_to(&self, site: &str, server: ServerId) -> Option<&RecoveryPoint> {
         let is_sent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::SentToSite(to) if to == site);
-        self.points_of(vps).iter().rfind(is_sent)
+        self.points_of(server).iter().rfind(is_sent)
     }
 
     /// The site that runs a server of this cluster in its place. The server cannot start here.
-    pub fn taken_over_by(&self, vps: VpsId) -> Option<&ServerAtSite> {
-        self.sites.away.get(&vps).filter(|away| away.returned.is_none())
+    pub fn taken_over_by(&self, server: ServerId) -> Option<&ServerAtSite> {
+        self.sites.away.get(&server).filter(|away| away.returned.is_none())
     }
 
     /// The finished failbacks of which a site has yet to hear.
-    pub fn returned_from(&self, site: &str) -> Vec<(VpsId, RecoveryPointId)> {
+    pub fn returned_from(&self, site: &str) -> Vec<(ServerId, RecoveryPointId)> {
         let own = self.sites.away.iter().filter(|(_, away)| away.site == site);
         own.filter_map(|(id, away)| Some((*id, away.returned?))).collect()
     }
@@ -102,7 +102,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_point_expected(
         &mut self,
-        SitePointExpected { site, vps, point, place }: &SitePointExpected,
+        SitePointExpected { site, server, point, place }: &SitePointExpected,
         at: Timestamp,
     ) {
         let new = || SourceServer {
@@ -113,16 +113,16 @@ impl Compute {
             returning: None,
             was_off: false,
         };
-        let own = self.sites.servers.entry(*vps).or_insert_with(new);
+        let own = self.sites.servers.entry(*server).or_insert_with(new);
         (own.expected, own.offered_at) = (Some((*point, place.clone())), at);
     }
 
     pub(in crate::decide::compute) fn change_source_server(
         &mut self,
-        vps: VpsId,
+        server: ServerId,
         change: impl FnOnce(&mut SourceServer),
     ) {
-        self.sites.servers.get_mut(&vps).map(change);
+        self.sites.servers.get_mut(&server).map(change);
     }
 
     pub(in crate::decide::compute) fn apply_server_location(&mut self, set: &ServerLocationSet, at: Timestamp) {
@@ -141,7 +141,7 @@ impl Compute {
     }
 
     /// Applies the removal of a server. Its engine service refuses its last epoch from now on.
-    pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: VpsId, epoch: Epoch) {
+    pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: ServerId, epoch: Epoch) {
         self.sites.away.remove(&id);
         self.change_source_server(id, |own| (own.epoch, own.returning) = (epoch.next(), None));
         self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);

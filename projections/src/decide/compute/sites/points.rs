@@ -10,9 +10,9 @@ use std::time::Duration;
 use engine_protocol::format_bytes;
 use log_format::event::{
     Event, Feature, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, SitePointExpected, SitePointReceived,
-    SnapshotPurpose, SourcePolicy, StoreKind, VpsSpec,
+    SnapshotPurpose, SourcePolicy, StoreKind, ServerSpec,
 };
-use log_format::ids::{JobId, RecoveryPointId, VpsId};
+use log_format::ids::{JobId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use super::incoming::MAX_FOUND_POINTS;
@@ -36,8 +36,8 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 impl SourceServer {
     /// What may lie in a pool of a recovery point that has not arrived whole.
-    pub(super) fn unfinished_point(&self, vps: VpsId) -> Option<Leftover> {
-        self.expected.as_ref().map(|(point, place)| leftover_in(place, vps, LeftoverKind::Snapshot(*point)))
+    pub(super) fn unfinished_point(&self, server: ServerId) -> Option<Leftover> {
+        self.expected.as_ref().map(|(point, place)| leftover_in(place, server, LeftoverKind::Snapshot(*point)))
     }
 }
 
@@ -60,10 +60,10 @@ impl Compute {
 
     /// The recovery points of a source's server, the oldest first, each with the time before which
     /// the source cannot displace it.
-    pub fn held_points(&self, vps: VpsId, policy: &SourcePolicy) -> Vec<(&RecoveryPoint, Timestamp)> {
-        let arrivals = Vec::from_iter(self.points_from_site(vps).map(|point| self.arrival_of(point).0));
+    pub fn held_points(&self, server: ServerId, policy: &SourcePolicy) -> Vec<(&RecoveryPoint, Timestamp)> {
+        let arrivals = Vec::from_iter(self.points_from_site(server).map(|point| self.arrival_of(point).0));
         let longer = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
-        let held = self.points_from_site(vps).zip(holds(&arrivals, policy.keep_days));
+        let held = self.points_from_site(server).zip(holds(&arrivals, policy.keep_days));
         held.map(|(point, until)| {
             (point, self.bypassed_at(point).map_or(until, |at| until.max(at.after(longer))))
         })
@@ -76,9 +76,9 @@ impl Compute {
 
     /// The newest point of a source's server, if a stream with this base does not build on it and
     /// it can be held. The source's disk may then have gone back to a time before that point.
-    pub fn point_bypassed_by(&self, vps: VpsId, base: Option<RecoveryPointId>) -> Option<&RecoveryPoint> {
-        let newest = self.points_from_site(vps).next_back()?;
-        let held = self.points_from_site(vps).filter(|point| self.bypassed_at(point).is_some());
+    pub fn point_bypassed_by(&self, server: ServerId, base: Option<RecoveryPointId>) -> Option<&RecoveryPoint> {
+        let newest = self.points_from_site(server).next_back()?;
+        let held = self.points_from_site(server).filter(|point| self.bypassed_at(point).is_some());
         let can_hold = self.has(Feature::NewerDataWins)
             && self.bypassed_at(newest).is_none()
             && held.count() < MAX_BYPASSED;
@@ -88,8 +88,8 @@ impl Compute {
     /// The most bytes that a source's points can take: for each server all of its oldest point,
     /// and the streams of the later ones.
     pub fn bytes_of_source(&self, site: &str) -> u64 {
-        let of_server = |(vps, _)| {
-            self.points_from_site(vps).enumerate().map(|(place, point)| {
+        let of_server = |(server, _)| {
+            self.points_from_site(server).enumerate().map(|(place, point)| {
                 let whole = self.facts(point).and_then(|facts| facts.bytes).filter(|_| place == 0);
                 self.arrival_of(point).1.max(whole.unwrap_or(0))
             })
@@ -104,19 +104,19 @@ impl Compute {
     }
 
     /// Whether an id is that of a snapshot or a job of another server, or of an image.
-    pub(in crate::decide::compute) fn is_point_of_another(&self, id: RecoveryPointId, vps: VpsId) -> bool {
-        let is_own = self.points_of(vps).iter().any(|point| point.id == id);
+    pub(in crate::decide::compute) fn is_point_of_another(&self, id: RecoveryPointId, server: ServerId) -> bool {
+        let is_own = self.points_of(server).iter().any(|point| point.id == id);
         (self.facts.contains_key(&id) && !is_own)
-            || self.job(JobId::new(id.get())).is_some_and(|job| job.vps() != Some(vps))
+            || self.job(JobId::new(id.get())).is_some_and(|job| job.server() != Some(server))
     }
 
     /// Lets the point after a dropped one count the dropped stream too, since it may share all of
     /// that data. Only a measured size of the oldest point ends that.
     pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &RecoveryPoint) {
-        let mut later = self.points_from_site(dropped.vps).skip_while(|point| point.id != dropped.id).skip(1);
+        let mut later = self.points_from_site(dropped.server).skip_while(|point| point.id != dropped.id).skip(1);
         let Some(next) = later.next().map(|point| point.id) else { return };
         drop(later);
-        let is_oldest = self.points_from_site(dropped.vps).next().is_some_and(|point| point.id == dropped.id);
+        let is_oldest = self.points_from_site(dropped.server).next().is_some_and(|point| point.id == dropped.id);
         let whole = self.facts(dropped).and_then(|facts| facts.bytes).filter(|_| is_oldest);
         let bytes = self.arrival_of(dropped).1.max(whole.unwrap_or(0));
         if let Some(facts) = self.facts.get_mut(&next)
@@ -129,18 +129,18 @@ impl Compute {
 
 impl Rules<'_> {
     /// Refuses a server that is not this source's, and one that runs here.
-    fn check_source_server(&self, site: &str, vps: VpsId, name: &str) -> Result<(), Refused> {
-        let is_known = self.compute.vps(vps).is_some()
-            || !self.compute.points_of(vps).is_empty()
-            || self.compute.job(JobId::new(vps.get())).is_some()
-            || self.compute.images().any(|added| added.image.id.snapshot().0 == vps);
-        match self.compute.source_server(vps) {
-            Some(own) if own.site != site => Err(Refused::Exists("virtual server", vps.to_string())),
-            None if is_known => Err(Refused::Exists("virtual server", vps.to_string())),
+    fn check_source_server(&self, site: &str, server: ServerId, name: &str) -> Result<(), Refused> {
+        let is_known = self.compute.server(server).is_some()
+            || !self.compute.points_of(server).is_empty()
+            || self.compute.job(JobId::new(server.get())).is_some()
+            || self.compute.images().any(|added| added.image.id.snapshot().0 == server);
+        match self.compute.source_server(server) {
+            Some(own) if own.site != site => Err(Refused::Exists("virtual server", server.to_string())),
+            None if is_known => Err(Refused::Exists("virtual server", server.to_string())),
             None if MAX_SERVERS <= self.compute.servers_of_source(site).count() => {
                 Err(Refused::Full("servers of one source", MAX_SERVERS))
             }
-            Some(_) if self.compute.vps(vps).is_some() || self.has_volume_to_remove(vps) => {
+            Some(_) if self.compute.server(server).is_some() || self.has_volume_to_remove(server) => {
                 let detail =
                     format!("the site has taken {name} over, and takes no copy of it until its failback");
                 Err(Refused::Conflict("taken_over", detail))
@@ -149,9 +149,9 @@ impl Rules<'_> {
         }
     }
 
-    pub(super) fn has_volume_to_remove(&self, vps: VpsId) -> bool {
+    pub(super) fn has_volume_to_remove(&self, server: ServerId) -> bool {
         let mut left = self.compute.leftovers().map(|(leftover, _)| leftover);
-        left.any(|leftover| leftover.vps == vps && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
+        left.any(|leftover| leftover.server == server && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
     }
 
     /// Accepts the offer of a recovery point, and chooses its pool.
@@ -163,37 +163,37 @@ impl Rules<'_> {
     ) -> Decided {
         let (_, policy) = self.source(name)?;
         let spec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
-        self.check_source_server(name, copy.vps, &spec.name)?;
-        if self.compute.is_point_of_another(copy.point, copy.vps) || store.engine() != spec.engine {
+        self.check_source_server(name, copy.server, &spec.name)?;
+        if self.compute.is_point_of_another(copy.point, copy.server) || store.engine() != spec.engine {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
         }
-        if self.compute.points_of(copy.vps).iter().any(|point| point.id == copy.point) {
+        if self.compute.points_of(copy.server).iter().any(|point| point.id == copy.point) {
             return Ok(Vec::new());
         }
-        let mut leftovers = self.surplus_of_source(copy.vps, policy, keep.max(1).into());
+        let mut leftovers = self.surplus_of_source(copy.server, policy, keep.max(1).into());
         if leftovers.is_empty() {
-            self.require_room_for_point(name, policy, copy.vps)?;
+            self.require_room_for_point(name, policy, copy.server)?;
         }
-        let place = self.pool_for_source(policy, copy.vps, store)?;
-        let known = self.compute.source_server(copy.vps);
+        let place = self.pool_for_source(policy, copy.server, store)?;
+        let known = self.compute.source_server(copy.server);
         let is_expected = known.is_some_and(|own| own.expected == Some((copy.point, place.clone())));
-        leftovers.extend(known.filter(|_| !is_expected).and_then(|own| own.unfinished_point(copy.vps)));
+        leftovers.extend(known.filter(|_| !is_expected).and_then(|own| own.unfinished_point(copy.server)));
         let others = self
             .compute
             .servers_of_source(name)
-            .filter(|(id, own)| *id != copy.vps && own.expected.is_some());
+            .filter(|(id, own)| *id != copy.server && own.expected.is_some());
         let mut others = Vec::from_iter(others);
         others.sort_by_key(|(_, own)| Reverse(own.offered_at));
         leftovers
             .extend(others.into_iter().skip(MAX_OFFERS - 1).filter_map(|(id, own)| own.unfinished_point(id)));
-        let expected = SitePointExpected { site: name.to_owned(), vps: copy.vps, point: copy.point, place };
+        let expected = SitePointExpected { site: name.to_owned(), server: copy.server, point: copy.point, place };
         let mut events = self.mark_for_removal(None, leftovers);
         events.extend((!is_expected).then(|| expected.into()));
         Ok(events)
     }
 
-    fn require_room_for_point(&self, name: &str, policy: &SourcePolicy, vps: VpsId) -> Result<(), Refused> {
-        if MAX_FOUND_POINTS <= self.compute.points_of(vps).len() {
+    fn require_room_for_point(&self, name: &str, policy: &SourcePolicy, server: ServerId) -> Result<(), Refused> {
+        if MAX_FOUND_POINTS <= self.compute.points_of(server).len() {
             return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
         }
         match policy.quota_bytes.filter(|_| self.compute.room_of_source(name) == Some(0)) {
@@ -203,11 +203,11 @@ impl Rules<'_> {
     }
 
     /// The pool that has the server's newest point, so that only changes are sent, or else any.
-    fn pool_for_source(&self, policy: &SourcePolicy, vps: VpsId, store: StoreKind) -> Result<PoolRef, Refused> {
+    fn pool_for_source(&self, policy: &SourcePolicy, server: ServerId, store: StoreKind) -> Result<PoolRef, Refused> {
         let suits = |place: &&PoolRef| {
             place.host == policy.host && self.compute.pool(place).is_some_and(|pool| pool.kind == store)
         };
-        if let Some(place) = self.compute.points_from_site(vps).rev().map(|point| &point.place).find(suits) {
+        if let Some(place) = self.compute.points_from_site(server).rev().map(|point| &point.place).find(suits) {
             return Ok(place.clone());
         }
         let pool = self
@@ -221,14 +221,14 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn hold_bypassed_point(
         &self,
         name: &str,
-        vps: VpsId,
+        server_id: ServerId,
         base: Option<RecoveryPointId>,
     ) -> Decided {
         self.source(name)?;
-        if self.compute.source_server(vps).is_none_or(|server| server.site != name) {
-            return Err(Refused::NotFound("virtual server", vps.to_string()));
+        if self.compute.source_server(server_id).is_none_or(|server| server.site != name) {
+            return Err(Refused::NotFound("virtual server", server_id.to_string()));
         }
-        let bypassed = self.compute.point_bypassed_by(vps, base);
+        let bypassed = self.compute.point_bypassed_by(server_id, base);
         Ok(Vec::from_iter(bypassed.map(|point| RecoveryPointKept { point: point.clone() }.into())))
     }
 
@@ -240,32 +240,32 @@ impl Rules<'_> {
         (answers_sip, keep): (bool, u16),
     ) -> Decided {
         let (_, policy) = self.source(name)?;
-        if self.compute.points_from_site(copy.vps).any(|point| point.id == copy.point) {
+        if self.compute.points_from_site(copy.server).any(|point| point.id == copy.point) {
             return Ok(Vec::new());
         }
-        let spec: VpsSpec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
-        self.check_source_server(name, copy.vps, &spec.name)?;
-        let expected = self.compute.source_server(copy.vps).and_then(|own| own.expected.clone());
+        let spec: ServerSpec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
+        self.check_source_server(name, copy.server, &spec.name)?;
+        let expected = self.compute.source_server(copy.server).and_then(|own| own.expected.clone());
         let (_, place) = expected
-            .filter(|(point, _)| *point == copy.point && !self.compute.is_point_of_another(*point, copy.vps))
+            .filter(|(point, _)| *point == copy.point && !self.compute.is_point_of_another(*point, copy.server))
             .ok_or_else(|| Refused::NotFound("recovery point", copy.point.to_string()))?;
-        let (vps, at, bytes) = (copy.vps, self.now.clock, copy.bytes.unwrap_or(0));
+        let (server, at, bytes) = (copy.server, self.now.clock, copy.bytes.unwrap_or(0));
         // Transfers side by side have each had all the room that was left when they began.
         if let Some(quota) = policy.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
             return Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)));
         }
-        let received = SitePointReceived { vps, point: copy.point, at, bytes, answers_sip };
+        let received = SitePointReceived { server, point: copy.point, at, bytes, answers_sip };
         let copy = FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(at), ..copy };
         let point = copy.into_point(place, SnapshotPurpose::FromSite(name.to_owned()));
-        let surplus = self.surplus_of_source(vps, policy, usize::from(keep.max(1)) - 1);
+        let surplus = self.surplus_of_source(server, policy, usize::from(keep.max(1)) - 1);
         let kept: [Event; 2] = [RecoveryPointKept { point }.into(), received.into()];
         Ok(kept.into_iter().chain(self.mark_for_removal(None, surplus)).collect())
     }
 
     /// The points of a server that the site holds no longer, apart from the `newest` ones.
-    fn surplus_of_source(&self, vps: VpsId, policy: &SourcePolicy, newest: usize) -> Vec<Leftover> {
+    fn surplus_of_source(&self, server: ServerId, policy: &SourcePolicy, newest: usize) -> Vec<Leftover> {
         let newest = newest.min(MAX_KEPT_POINTS as usize);
-        let older = self.compute.held_points(vps, policy).into_iter().rev().skip(newest);
+        let older = self.compute.held_points(server, policy).into_iter().rev().skip(newest);
         let over =
             older.filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_job(point));
         over.map(|(point, _)| snapshot(point)).collect()

@@ -5,9 +5,9 @@
 
 use log_format::event::{
     Event, JobKind, PowerAtSiteSet, SettingsAtSource, SnapshotPurpose, SourceServerSet, SourceState,
-    VpsPowerSet, VpsSpec,
+    ServerPowerSet, ServerSpec,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 
 use crate::decide::Accounts;
 use crate::decide::compute::command::ReportedServer;
@@ -15,7 +15,7 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::sites::ReportedState;
-use crate::decide::compute::state::{Compute, VpsState};
+use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::check_name;
 
 /// The most servers of which a source tells one site, deleted ones included.
@@ -27,7 +27,7 @@ const MAX_REPORTED_PER_ENTRY: usize = 64;
 impl Compute {
     pub(in crate::decide::compute) fn note_copy_to_site(&mut self, job: &Job) {
         let (JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. }, Some(id)) =
-            (&job.work, job.vps())
+            (&job.work, job.server())
         else {
             return;
         };
@@ -42,36 +42,36 @@ impl Compute {
     }
 
     /// The servers that a site may have a copy of, deleted ones too.
-    pub fn sent_to(&self, site: &str) -> &[VpsId] {
+    pub fn sent_to(&self, site: &str) -> &[ServerId] {
         self.site(site).and_then(|state| self.sites.sent.get(&state.site.id)).map_or(&[], Vec::as_slice)
     }
 
     /// What this cluster tells its sites of a server.
-    pub fn report_for_sites(&self, accounts: &Accounts, id: VpsId) -> ReportedServer {
-        let Some(vps) = self.vps(id).filter(|vps| self.state_of(vps) != VpsState::Deleting) else {
-            return ReportedServer { vps: id, state: SourceState::Deleted, settings: None };
+    pub fn report_for_sites(&self, accounts: &Accounts, id: ServerId) -> ReportedServer {
+        let Some(server) = self.server(id).filter(|server| self.state_of(server) != ServerPhase::Deleting) else {
+            return ReportedServer { server: id, state: SourceState::Deleted, settings: None };
         };
-        let state = if accounts.suspension(&vps.profile.partition).is_some() {
+        let state = if accounts.suspension(&server.profile.partition).is_some() {
             SourceState::Suspended
-        } else if self.taken_over_by(id).map_or(vps.is_on, |away| !away.is_off) {
+        } else if self.taken_over_by(id).map_or(server.is_on, |away| !away.is_off) {
             SourceState::Running
         } else {
             SourceState::Stopped
         };
         let settings = SettingsAtSource {
-            name: vps.profile.name.clone(),
-            customer: vps.profile.partition.clone(),
-            nics: vps.profile.nics.clone(),
-            trunks: vps.profile.trunks(),
-            ancestor: vps.history.ancestor,
+            name: server.profile.name.clone(),
+            customer: server.profile.partition.clone(),
+            nics: server.profile.nics.clone(),
+            trunks: server.profile.trunks(),
+            ancestor: server.history.ancestor,
         };
-        ReportedServer { vps: id, state, settings: Some(settings) }
+        ReportedServer { server: id, state, settings: Some(settings) }
     }
 
     /// Those of a site's servers, each with whether it is switched on there, for which the log has
     /// the opposite.
-    pub fn unrecorded_from_site(&self, site: &str, servers: &[(VpsId, bool)]) -> Vec<(VpsId, bool)> {
-        let is_unrecorded = |(id, is_on): &(VpsId, bool)| {
+    pub fn unrecorded_from_site(&self, site: &str, servers: &[(ServerId, bool)]) -> Vec<(ServerId, bool)> {
+        let is_unrecorded = |(id, is_on): &(ServerId, bool)| {
             self.taken_over_by(*id).is_some_and(|away| away.site == site && away.is_off == *is_on)
         };
         servers.iter().copied().filter(is_unrecorded).take(MAX_REPORTED_PER_ENTRY).collect()
@@ -81,49 +81,49 @@ impl Compute {
 /// The site's side.
 impl Compute {
     /// What a source has told of its server; `None`: nothing, as a source of version 0.1.0.
-    pub fn reported_state_of(&self, vps: VpsId) -> Option<&ReportedState> {
-        self.sites.reported.get(&vps)
+    pub fn reported_state_of(&self, server: ServerId) -> Option<&ReportedState> {
+        self.sites.reported.get(&server)
     }
 
     /// The state because of which a takeover of all servers of a source leaves this one out.
-    pub fn reason_to_leave_out(&self, vps: VpsId) -> Option<SourceState> {
+    pub fn reason_to_leave_out(&self, server: ServerId) -> Option<SourceState> {
         #[cfg(bug = "site_starts_all")]
         if log_format::planted::is_on("site_starts_all") {
             return None;
         }
-        self.reported_state_of(vps).map(|reported| reported.state).filter(|state| *state != SourceState::Running)
+        self.reported_state_of(server).map(|reported| reported.state).filter(|state| *state != SourceState::Running)
     }
 
     /// Whether a person here has switched off a server that this cluster runs for a source.
-    pub(super) fn is_off_here(&self, id: VpsId) -> bool {
+    pub(super) fn is_off_here(&self, id: ServerId) -> bool {
         match self.source_server(id).filter(|own| own.returning.is_some()) {
             Some(own) => own.was_off,
-            None => self.vps(id).is_some_and(|vps| !vps.is_on) && !self.is_stopped_for_source(id),
+            None => self.server(id).is_some_and(|server| !server.is_on) && !self.is_stopped_for_source(id),
         }
     }
 
-    pub(super) fn is_stopped_for_source(&self, id: VpsId) -> bool {
+    pub(super) fn is_stopped_for_source(&self, id: ServerId) -> bool {
         self.reported_state_of(id).is_some_and(|reported| reported.is_stopped_here)
     }
 
     /// The servers that this cluster has taken over from a source, by their ids there. Each comes
     /// with whether it is switched on, as far as people here are concerned.
-    pub fn power_for_source(&self, site: &str) -> Vec<(VpsId, bool)> {
+    pub fn power_for_source(&self, site: &str) -> Vec<(ServerId, bool)> {
         let Some(state) = self.site(site) else { return Vec::new() };
-        let taken = self.servers_of_source(site).filter_map(|(id, _)| self.vps(id));
-        let taken = taken.filter(|vps| self.state_of(vps) != VpsState::Deleting);
-        taken.map(|vps| (state.site.other_id(vps.id), !self.is_off_here(vps.id))).collect()
+        let taken = self.servers_of_source(site).filter_map(|(id, _)| self.server(id));
+        let taken = taken.filter(|server| self.state_of(server) != ServerPhase::Deleting);
+        taken.map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id))).collect()
     }
 
     /// What a source has told and the log lacks, with the ids of this cluster, in parts that fit a
     /// log entry.
     pub fn unrecorded_from_source(&self, site: &str, reported: Vec<ReportedServer>) -> Vec<Vec<ReportedServer>> {
         let Some(pairing) = self.site(site).map(|state| &state.site) else { return Vec::new() };
-        let own = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { vps, state, settings }| {
+        let own = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { server, state, settings }| {
             let settings = settings.filter(is_valid);
             let settings =
                 settings.map(|own| SettingsAtSource { ancestor: pairing.other_id(own.ancestor), ..own });
-            ReportedServer { vps: pairing.other_id(vps), state, settings }
+            ReportedServer { server: pairing.other_id(server), state, settings }
         });
         let news = Vec::from_iter(own.filter(|reported| self.is_unrecorded(site, reported)));
         news.chunks(MAX_REPORTED_PER_ENTRY).map(<[ReportedServer]>::to_vec).collect()
@@ -131,7 +131,7 @@ impl Compute {
 
     /// A source can speak only of its own servers, and of those that it has yet to send.
     fn is_unrecorded(&self, site: &str, reported: &ReportedServer) -> bool {
-        match (self.reported_state_of(reported.vps), self.source_server(reported.vps)) {
+        match (self.reported_state_of(reported.server), self.source_server(reported.server)) {
             (Some(known), _) => {
                 let has_other_settings = reported.settings.is_some() && reported.settings != known.settings;
                 known.site == site && (known.state != reported.state || has_other_settings)
@@ -139,18 +139,18 @@ impl Compute {
             (None, Some(own)) => own.site == site,
             (None, None) => {
                 reported.state != SourceState::Deleted
-                    && self.vps(reported.vps).is_none()
-                    && self.points_of(reported.vps).is_empty()
+                    && self.server(reported.server).is_none()
+                    && self.points_of(reported.server).is_empty()
             }
         }
     }
 
     pub(in crate::decide::compute) fn apply_source_server_set(&mut self, set: &SourceServerSet) {
-        let SourceServerSet { site, vps, state, settings, is_stopped_here } = set.clone();
-        let before = self.sites.reported.remove(&vps);
-        if state != SourceState::Deleted || self.source_server(vps).is_some() {
+        let SourceServerSet { site, server, state, settings, is_stopped_here } = set.clone();
+        let before = self.sites.reported.remove(&server);
+        if state != SourceState::Deleted || self.source_server(server).is_some() {
             let settings = settings.or(before.and_then(|reported| reported.settings));
-            self.sites.reported.insert(vps, ReportedState { site, state, settings, is_stopped_here });
+            self.sites.reported.insert(server, ReportedState { site, state, settings, is_stopped_here });
         }
     }
 }
@@ -158,8 +158,8 @@ impl Compute {
 fn is_valid(settings: &SettingsAtSource) -> bool {
     let addresses = || settings.nics.iter().flat_map(|card| &card.addresses);
     [&settings.name, &settings.customer].into_iter().all(|name| check_name("name", name).is_ok())
-        && settings.nics.len() <= VpsSpec::MAX_NICS
-        && addresses().count() <= VpsSpec::MAX_ADDRESSES
+        && settings.nics.len() <= ServerSpec::MAX_NICS
+        && addresses().count() <= ServerSpec::MAX_ADDRESSES
         && addresses().all(|own| check_name("network", &own.network.to_ascii_lowercase()).is_ok())
 }
 
@@ -173,36 +173,36 @@ impl Rules<'_> {
         let has_room = self.compute.sites.reported.values().filter(|reported| reported.site == site).count() < MAX_REPORTED;
         servers.truncate(MAX_REPORTED_PER_ENTRY);
         servers.retain(|reported| {
-            self.compute.is_unrecorded(site, reported) && (has_room || self.compute.reported_state_of(reported.vps).is_some())
+            self.compute.is_unrecorded(site, reported) && (has_room || self.compute.reported_state_of(reported.server).is_some())
         });
         Ok(servers.into_iter().flat_map(|reported| self.follow_source(site, reported)).collect())
     }
 
     /// A server that runs here stops when its source deletes it or suspends its customer, and starts
     /// again with the end of that suspension. A stop at the source concerns only the copy there.
-    fn follow_source(&self, site: &str, ReportedServer { vps: id, state, settings }: ReportedServer) -> Vec<Event> {
+    fn follow_source(&self, site: &str, ReportedServer { server: id, state, settings }: ReportedServer) -> Vec<Event> {
         let is_barred = matches!(state, SourceState::Suspended | SourceState::Deleted);
         let has_changed = self.compute.reported_state_of(id).is_none_or(|known| known.state != state);
         let is_returning = self.compute.source_server(id).is_some_and(|own| own.returning.is_some());
-        let (was_stopped, vps) = (self.compute.is_stopped_for_source(id), self.compute.vps(id));
-        let is_on = vps.is_some_and(|vps| vps.is_on || (is_returning && !self.compute.is_off_here(id)));
+        let (was_stopped, server) = (self.compute.is_stopped_for_source(id), self.compute.server(id));
+        let is_on = server.is_some_and(|server| server.is_on || (is_returning && !self.compute.is_off_here(id)));
         let is_stopped_here = is_barred && (was_stopped || (has_changed && is_on));
-        let power = vps.filter(|_| is_stopped_here != was_stopped && !is_returning).map(|vps| {
-            let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
-            VpsPowerSet { subject, is_on: !is_stopped_here, grace_seconds }.into()
+        let power = server.filter(|_| is_stopped_here != was_stopped && !is_returning).map(|server| {
+            let (subject, grace_seconds) = (server.subject(), server.profile.grace_seconds);
+            ServerPowerSet { subject, is_on: !is_stopped_here, grace_seconds }.into()
         });
-        let set = SourceServerSet { site: site.to_owned(), vps: id, state, settings, is_stopped_here };
+        let set = SourceServerSet { site: site.to_owned(), server: id, state, settings, is_stopped_here };
         [set.into()].into_iter().chain(power).collect()
     }
 
     pub(in crate::decide::compute) fn record_power_at_site(
         &self,
         site: &str,
-        servers: &[(VpsId, bool)],
+        servers: &[(ServerId, bool)],
     ) -> Vec<Event> {
         let set = |(id, is_on)| {
             Some(
-                PowerAtSiteSet { site: site.to_owned(), subject: self.compute.vps(id)?.subject(), is_on }
+                PowerAtSiteSet { site: site.to_owned(), subject: self.compute.server(id)?.subject(), is_on }
                     .into(),
             )
         };

@@ -6,9 +6,9 @@ use ipnet::IpNet;
 use log_format::event::{
     Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobOutcome,
     JobStarted, Nic, RecoveryPoint, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
-    SourcePolicy, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, ServerLocation, ServerLocationSet,
+    SourcePolicy, Subject, Text, ServerAdded, ServerOption, ServerPowerSet, ServerSpec, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{JobId, RecoveryPointId, RunId, VpsId};
+use log_format::ids::{JobId, RecoveryPointId, RunId, ServerId};
 
 use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
@@ -16,7 +16,7 @@ use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::reachability::Origin;
-use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::state::{Compute, Server, ServerPhase};
 use crate::decide::compute::values::LONGEST_NAME;
 use crate::decide::{MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, Refused};
 
@@ -45,13 +45,13 @@ fn in_range(address: IpAddr, range: IpNet) -> Option<IpAddr> {
 
 impl Compute {
     /// The servers of a source that this cluster has taken over, and has not given back.
-    pub fn taken_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Vps> {
-        let here = self.servers_of_source(site).filter_map(|(id, _)| self.vps(id));
-        here.filter(|vps| !matches!(self.state_of(vps), VpsState::Creating | VpsState::Deleting))
+    pub fn taken_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Server> {
+        let here = self.servers_of_source(site).filter_map(|(id, _)| self.server(id));
+        here.filter(|server| !matches!(self.state_of(server), ServerPhase::Creating | ServerPhase::Deleting))
     }
 
     /// The networks of a source's server for which none stands here.
-    pub fn unmapped_networks<'a>(&self, spec: &'a VpsSpec, policy: &SourcePolicy) -> Vec<&'a str> {
+    pub fn unmapped_networks<'a>(&self, spec: &'a ServerSpec, policy: &SourcePolicy) -> Vec<&'a str> {
         let names = spec.addresses().map(|own| own.network.as_str());
         let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, policy).is_none()));
         unmapped.dedup();
@@ -66,14 +66,14 @@ impl Compute {
     /// The settings that the source has last sent for a server, with the name, the addresses and the
     /// trunks that it has told since. A card keeps the MAC address of the recovery point. A snapshot
     /// for a failback has the settings of this cluster, so these do not count.
-    pub fn spec_at_source(&self, point: &RecoveryPoint) -> VpsSpec {
+    pub fn spec_at_source(&self, point: &RecoveryPoint) -> ServerSpec {
         let is_sent = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
-        let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.vps).rfind(is_sent));
+        let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.server).rfind(is_sent));
         let mut spec = sent.unwrap_or(point).profile.clone();
-        let newest = self.points_from_site(point.vps).rfind(is_sent).unwrap_or(point);
-        spec.set(VpsOption::Reachability(newest.profile.reachability().clone()));
-        spec.set(VpsOption::Ports(newest.profile.ports().clone()));
-        if let Some(reported) = self.reported_state_of(point.vps).and_then(|reported| reported.settings.as_ref()) {
+        let newest = self.points_from_site(point.server).rfind(is_sent).unwrap_or(point);
+        spec.set(ServerOption::Reachability(newest.profile.reachability().clone()));
+        spec.set(ServerOption::Ports(newest.profile.ports().clone()));
+        if let Some(reported) = self.reported_state_of(point.server).and_then(|reported| reported.settings.as_ref()) {
             let card = |now: &Nic| {
                 let then = spec.nics.iter().find(|then| then.number == now.number);
                 Nic { mac: then.map_or(now.mac, |then| then.mac), ..now.clone() }
@@ -82,7 +82,7 @@ impl Compute {
             spec.nics.sort_by_key(|card| card.number);
             spec.nics.dedup_by_key(|card| card.number);
             spec.name.clone_from(&reported.name);
-            spec.set(VpsOption::Trunks(reported.trunks));
+            spec.set(ServerOption::Trunks(reported.trunks));
         }
         spec
     }
@@ -90,7 +90,7 @@ impl Compute {
     /// The addresses that the living servers of all sources would get here, each with its server.
     pub(in crate::decide::compute) fn addresses_for_takeovers(
         &self,
-    ) -> impl Iterator<Item = (VpsId, IpAddr)> {
+    ) -> impl Iterator<Item = (ServerId, IpAddr)> {
         let reported = self.sites.reported.iter().filter(|(_, reported)| reported.state != SourceState::Deleted);
         let reported = reported.filter_map(|(id, reported)| Some((*id, &reported.site, &reported.settings.as_ref()?.nics)));
         let untold = self.sites.servers.iter().filter(|(id, _)| self.reported_state_of(**id).is_none());
@@ -111,7 +111,7 @@ impl Compute {
     pub(in crate::decide::compute) fn is_kept_for_another(
         &self,
         address: IpAddr,
-        own: Option<VpsId>,
+        own: Option<ServerId>,
     ) -> bool {
         let is_own = |id| {
             own.is_some_and(|own| {
@@ -126,11 +126,11 @@ impl Compute {
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn take_over_from_source(
         &self,
-        id: VpsId,
+        id: ServerId,
         point: Option<RecoveryPointId>,
     ) -> Decided {
-        self.rights.require(Privilege::VpsTakeover)?;
-        self.rights.require(Privilege::VpsTakeoverForce)?;
+        self.rights.require(Privilege::ServerTakeover)?;
+        self.rights.require(Privilege::ServerTakeoverForce)?;
         self.require_all_partitions()?;
         let missing =
             || Refused::NotFound("recovery point", point.map_or(id.to_string(), |own| own.to_string()));
@@ -138,7 +138,7 @@ impl<'a> Rules<'a> {
         let (_, policy) = self.source(site)?;
         let from = self.compute.points_from_site(id).rfind(|own| point.is_none_or(|wanted| own.id == wanted));
         let from = from.ok_or_else(missing)?;
-        if self.compute.vps(id).is_some() || self.has_volume_to_remove(id) {
+        if self.compute.server(id).is_some() || self.has_volume_to_remove(id) {
             let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
             return Err(Refused::Conflict("taken_over", detail));
         }
@@ -156,7 +156,7 @@ impl<'a> Rules<'a> {
         let location = ServerLocation::AtSite;
         let mut events = vec![
             ServerLocationSet { site: site.clone(), subject: subject.clone(), location }.into(),
-            VpsAdded { vps: id, profile, place: place.clone(), is_on: true }.into(),
+            ServerAdded { server: id, profile, place: place.clone(), is_on: true }.into(),
         ];
         events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: from.id })?);
         events.extend(self.switch_lists(site, RuleMode::Enforce));
@@ -169,16 +169,16 @@ impl<'a> Rules<'a> {
     fn spec_at_site(
         &self,
         (site, policy): (&str, &SourcePolicy),
-        id: VpsId,
-        theirs: &VpsSpec,
-    ) -> Result<VpsSpec, Refused> {
+        id: ServerId,
+        theirs: &ServerSpec,
+    ) -> Result<ServerSpec, Refused> {
         if let Some(network) = self.compute.unmapped_networks(theirs, policy).first() {
             let detail = format!(
                 "no network stands for {network} of {site}; run `palisade site map {site} {network} --to NETWORK`"
             );
             return Err(Refused::Conflict("network_missing", detail));
         }
-        let mut old = VpsSpec { partition: policy.partition.clone(), ..theirs.clone() };
+        let mut old = ServerSpec { partition: policy.partition.clone(), ..theirs.clone() };
         for own in old.nics.iter_mut().flat_map(|card| &mut card.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&own.network, policy) {
                 (own.network, own.address) =
@@ -240,8 +240,8 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a server that this cluster runs for a source.
-    fn taken_server(&self, site: &'a str, id: VpsId) -> Option<&'a Vps> {
-        self.compute.taken_from(site).find(|vps| vps.id == id)
+    fn taken_server(&self, site: &'a str, id: ServerId) -> Option<&'a Server> {
+        self.compute.taken_from(site).find(|server| server.id == id)
     }
 
     /// Does the next thing for a snapshot that a source wants for its failback: stops the server
@@ -249,16 +249,16 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn snapshot_for_source(
         &self,
         name: &str,
-        (id, point): (VpsId, RecoveryPointId),
+        (id, point): (ServerId, RecoveryPointId),
         is_last: bool,
     ) -> Decided {
         let (site, policy) = self.source(name)?;
         let refuse = |detail: String| Err(Refused::Conflict("cannot_fail_back", detail));
-        let Some(vps) = self.taken_server(&site.name, id) else {
+        let Some(server_record) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
         };
-        let (server, job) = (&vps.profile.name, JobId::new(point.get()));
-        if vps.place.host != policy.host {
+        let (server, job) = (&server_record.profile.name, JobId::new(point.get()));
+        if server_record.place.host != policy.host {
             let host = self.host_name(policy.host);
             return refuse(format!(
                 "{server} has moved at the site; run `palisade server move {server} --to {host}` there"
@@ -279,18 +279,18 @@ impl<'a> Rules<'a> {
             }
             Some(_) => Ok(Vec::new()),
             None if is_last && !is_held => {
-                let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
-                let stop = VpsPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
+                let (subject, grace_seconds) = (server_record.subject(), server_record.profile.grace_seconds);
+                let stop = ServerPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
                 let location = ServerLocation::Returning(point);
                 Ok(vec![ServerLocationSet { site: name.to_owned(), subject, location }.into(), stop.into()])
             }
-            None if is_last && self.compute.state_of(vps) != VpsState::Stopped => Ok(Vec::new()),
+            None if is_last && self.compute.state_of(server_record) != ServerPhase::Stopped => Ok(Vec::new()),
             None => {
-                self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-                let (at, purpose) = (vps.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
+                self.refuse_if_busy(server_record, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+                let (at, purpose) = (server_record.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
                 let work =
                     JobKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
-                Ok(vec![JobStarted { job, subject: Some(vps.subject()), at, work, by: self.actor() }.into()])
+                Ok(vec![JobStarted { job, subject: Some(server_record.subject()), at, work, by: self.actor() }.into()])
             }
         }
     }
@@ -300,38 +300,38 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn follow_failbacks(
         &self,
         name: &str,
-        open: &[VpsId],
-        done: &[(VpsId, RecoveryPointId)],
+        open: &[ServerId],
+        done: &[(ServerId, RecoveryPointId)],
     ) -> Decided {
         let (site, _) = self.source(name)?;
         let stopped = || {
             let taken = self.compute.taken_from(&site.name);
-            taken.filter_map(|vps| Some((vps, self.compute.source_server(vps.id)?.returning?)))
+            taken.filter_map(|server| Some((server, self.compute.source_server(server.id)?.returning?)))
         };
-        let set = |vps: &Vps, location| ServerLocationSet {
+        let set = |server: &Server, location| ServerLocationSet {
             site: name.to_owned(),
-            subject: vps.subject(),
+            subject: server.subject(),
             location,
         };
-        let is_back = |(vps, last): &(&Vps, RecoveryPointId)| {
-            done.contains(&(vps.id, *last)) && self.compute.point(vps.id, *last, &vps.place).is_some()
+        let is_back = |(server, last): &(&Server, RecoveryPointId)| {
+            done.contains(&(server.id, *last)) && self.compute.point(server.id, *last, &server.place).is_some()
         };
-        if let Some((vps, _)) = stopped().find(is_back) {
+        if let Some((server, _)) = stopped().find(is_back) {
             let is_last = self.compute.taken_from(&site.name).count() == 1;
             let lists = self.switch_lists(name, RuleMode::Off).filter(|_| is_last);
             return Ok([
-                vec![set(vps, ServerLocation::AtSource).into()],
-                self.delete(vps.id, true)?,
+                vec![set(server, ServerLocation::AtSource).into()],
+                self.delete(server.id, true)?,
                 Vec::from_iter(lists),
             ]
             .concat());
         }
-        let given_up = stopped().filter(|(vps, _)| !open.contains(&vps.id)).take(MAX_RESTARTS_PER_ENTRY);
-        let started = given_up.flat_map(|(vps, _)| {
+        let given_up = stopped().filter(|(server, _)| !open.contains(&server.id)).take(MAX_RESTARTS_PER_ENTRY);
+        let started = given_up.flat_map(|(server, _)| {
             let start =
-                VpsPowerSet { subject: vps.subject(), is_on: true, grace_seconds: vps.profile.grace_seconds };
-            let stays_off = self.compute.is_off_here(vps.id) || self.compute.is_stopped_for_source(vps.id);
-            [set(vps, ServerLocation::AtSite).into()].into_iter().chain((!stays_off).then(|| start.into()))
+                ServerPowerSet { subject: server.subject(), is_on: true, grace_seconds: server.profile.grace_seconds };
+            let stays_off = self.compute.is_off_here(server.id) || self.compute.is_stopped_for_source(server.id);
+            [set(server, ServerLocation::AtSite).into()].into_iter().chain((!stays_off).then(|| start.into()))
         });
         Ok(started.collect())
     }

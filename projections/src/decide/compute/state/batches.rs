@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use log_format::event::{
     BatchAction, BatchAdvanced, BatchOrdered, JobKind, JobStarted, Subject, BatchItem, BatchItemState, UpdateCommand,
 };
-use log_format::ids::{BatchId, CommandId, JobId, VpsId};
+use log_format::ids::{BatchId, CommandId, JobId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -26,11 +26,11 @@ pub struct Batch {
     pub subjects: Vec<Subject>,
     /// The turns that have come.
     #[serde(rename = "turns")]
-    pub items: BTreeMap<VpsId, BatchItem>,
+    pub items: BTreeMap<ServerId, BatchItem>,
     /// Whether the other servers get none.
     pub is_cancelled: bool,
     /// The waiting servers that a later order has switched the other way.
-    pub(in crate::decide::compute) overruled: BTreeSet<VpsId>,
+    pub(in crate::decide::compute) overruled: BTreeSet<ServerId>,
     /// When it was asked for.
     pub started_at: Timestamp,
     /// When its last turn ended.
@@ -40,7 +40,7 @@ pub struct Batch {
     pub update: Option<UpdateCommand>,
     /// The job that has updated each server. Its turn may have gone on with a rollback.
     #[serde(default)]
-    pub updated_by: BTreeMap<VpsId, JobId>,
+    pub updated_by: BTreeMap<ServerId, JobId>,
 }
 
 /// Whether an action switches its servers on or off, if it does either.
@@ -54,7 +54,7 @@ const fn power_of(action: BatchAction) -> Option<bool> {
 
 impl Batch {
     /// The servers whose turns are still to come, the next one first.
-    pub(in crate::decide::compute) fn waiting(&self) -> impl Iterator<Item = VpsId> {
+    pub(in crate::decide::compute) fn waiting(&self) -> impl Iterator<Item = ServerId> {
         self.order.servers.iter().copied().skip(self.items.len()).take_while(|_| !self.is_cancelled)
     }
 
@@ -79,13 +79,13 @@ impl Compute {
     }
 
     /// Whether a batch has yet to switch a server on, or off.
-    pub(in crate::decide::compute) fn awaits_power_from_batch(&self, id: VpsId, is_on: bool) -> bool {
+    pub(in crate::decide::compute) fn awaits_power_from_batch(&self, id: ServerId, is_on: bool) -> bool {
         let mut alike = self.open_batches().filter(|batch| power_of(batch.order.work.action) == Some(is_on));
         alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|own| own == id))
     }
 
     /// The newer order counts, so no earlier batch switches these servers the other way.
-    pub(super) fn overrule_batches(&mut self, servers: &[VpsId], is_on: bool) {
+    pub(super) fn overrule_batches(&mut self, servers: &[ServerId], is_on: bool) {
         for batch in self.batches.iter_mut().filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
         {
             let servers = BTreeSet::from_iter(servers.iter().copied());
@@ -98,7 +98,7 @@ impl Compute {
         if let Some(is_on) = power_of(order.work.action) {
             self.overrule_batches(&order.servers, is_on);
         }
-        let subjects = order.servers.iter().filter_map(|id| Some(self.vps(*id)?.subject())).collect();
+        let subjects = order.servers.iter().filter_map(|id| Some(self.server(*id)?.subject())).collect();
         self.batches.push(Batch {
             order: order.clone(),
             command,
@@ -114,7 +114,7 @@ impl Compute {
     }
 
     pub(super) fn apply_batch_advanced(&mut self, advanced: &BatchAdvanced, at: Timestamp) {
-        let items = advanced.items.iter().map(|item| (item.vps, item.clone()));
+        let items = advanced.items.iter().map(|item| (item.server, item.clone()));
         self.change_batch(advanced.batch, at, |batch| batch.items.extend(items));
     }
 

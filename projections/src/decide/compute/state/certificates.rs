@@ -8,14 +8,14 @@ use std::time::Duration;
 use log_format::event::{
     AcmeSet, CertificateChange, CertificateChanged, CertificateFailed, CertificateInstalled,
     CertificateIssued, CertificateNamesGiven, Condition, Event, Feature, RenewalRescheduled, Subject,
-    VpsSpec,
+    ServerSpec,
 };
-use log_format::ids::{SecretId, VpsId};
+use log_format::ids::{SecretId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use self::exposure::Placed;
-use super::{Compute, Vps};
+use super::{Compute, Server};
 use crate::decide::SYSTEM;
 
 /// The pause after a first failure doubles up to the second one. Let's Encrypt allows five failed
@@ -38,7 +38,7 @@ fn domain_of(name: &str) -> &str {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Owner {
     Console(String),
-    Server(VpsId),
+    Server(ServerId),
 }
 
 impl Owner {
@@ -82,7 +82,7 @@ pub(in crate::decide::compute) struct Certificates {
     limited: BTreeMap<String, Timestamp>,
     /// The certificates whose keys a server or its copies may hold, the oldest first.
     #[serde(default)]
-    placed: BTreeMap<VpsId, Vec<Placed>>,
+    placed: BTreeMap<ServerId, Vec<Placed>>,
 }
 
 /// The names that a customer was given, and the times of the orders that count against him.
@@ -96,7 +96,7 @@ pub(super) struct CustomerCertificates {
 #[derive(Debug, Clone, Copy)]
 pub struct Certificate<'a> {
     /// The server; `None`: the console.
-    pub server: Option<&'a Vps>,
+    pub server: Option<&'a Server>,
     /// The names that it should have.
     pub names: &'a [String],
     /// Its orders.
@@ -108,7 +108,7 @@ pub struct Certificate<'a> {
 impl<'a> Certificate<'a> {
     /// Whether its server runs. Another one can neither prove a name nor take a certificate.
     pub fn is_running(self) -> bool {
-        self.server.is_none_or(|vps| vps.is_on && matches!(vps.condition.0, Condition::Running(_)))
+        self.server.is_none_or(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))
     }
 
     /// When the authority is to be asked next.
@@ -144,8 +144,8 @@ impl<'a> Certificate<'a> {
 
     /// What the server's host has reported about the newest certificate in the present run.
     pub fn installed(self) -> Option<&'a CertificateInstalled> {
-        let (vps, issued) = self.server.zip(self.record.issued.as_ref())?;
-        self.record.installed.as_ref().filter(|own| own.serial == issued.serial && own.run == vps.condition.1)
+        let (server, issued) = self.server.zip(self.record.issued.as_ref())?;
+        self.record.installed.as_ref().filter(|own| own.serial == issued.serial && own.run == server.condition.1)
     }
 }
 
@@ -272,7 +272,7 @@ impl Compute {
         let (server, names) = match owner {
             Owner::Console(name) => (None, std::slice::from_ref(name)),
             Owner::Server(id) => {
-                self.vps(*id).map(|vps| (Some(vps), vps.profile.reachability().names.as_slice()))?
+                self.server(*id).map(|server| (Some(server), server.profile.reachability().names.as_slice()))?
             }
         };
         let (directory, limited) = (&self.acme()?.settings.directory, &self.certificates.limited);
@@ -285,7 +285,7 @@ impl Compute {
     }
 
     /// The certificate of a server.
-    pub fn certificate_of(&self, id: VpsId) -> Option<Certificate<'_>> {
+    pub fn certificate_of(&self, id: ServerId) -> Option<Certificate<'_>> {
         let (owner, record) = self.certificates.all.get_key_value(&Owner::Server(id))?;
         self.certificate_with(owner, record)
     }
@@ -330,7 +330,7 @@ impl Compute {
         self.apply_name(changed);
         let has_names =
             changed.server.as_ref().map_or(changed.change != CertificateChange::Remove, |server| {
-                self.vps(server.id).is_some_and(|vps| !vps.profile.reachability().names.is_empty())
+                self.server(server.id).is_some_and(|server| !server.profile.reachability().names.is_empty())
             });
         self.certificates.apply_changed(changed, has_names, at);
     }
@@ -349,7 +349,7 @@ impl Compute {
     }
 
     /// Up to 0.2.0, the names of a deleted server went to the newest one that was restored from it.
-    pub(in crate::decide::compute) fn pass_certificate_on(&mut self, deleted: &VpsSpec, ancestor: VpsId) {
+    pub(in crate::decide::compute) fn pass_certificate_on(&mut self, deleted: &ServerSpec, ancestor: ServerId) {
         let is_old = !self.has(Feature::Reachability);
         #[cfg(bug = "trial_takes_name")]
         let is_old = is_old || log_format::planted::is_on("trial_takes_name");
@@ -358,12 +358,12 @@ impl Compute {
         if names.is_empty() {
             return;
         }
-        let is_successor = |vps: &&Vps| {
-            vps.history.ancestor == ancestor
-                && vps.profile.partition == deleted.partition
-                && !vps.profile.nics.is_empty()
+        let is_successor = |server: &&Server| {
+            server.history.ancestor == ancestor
+                && server.profile.partition == deleted.partition
+                && !server.profile.nics.is_empty()
         };
-        let successor = self.servers().filter(is_successor).max_by_key(|vps| vps.created_at).map(|vps| vps.id);
+        let successor = self.servers().filter(is_successor).max_by_key(|server| server.created_at).map(|server| server.id);
         if let Some(successor) = successor.filter(|id| self.certificate_of(*id).is_none()) {
             self.change_reachability(successor, |own| own.names = names);
             self.certificates.all.insert(Owner::Server(successor), CertificateRecord::default());
@@ -371,7 +371,7 @@ impl Compute {
     }
 
     /// Erases the key of a deleted server.
-    pub(super) fn forget_certificate(&mut self, deleted: &Vps) {
+    pub(super) fn forget_certificate(&mut self, deleted: &Server) {
         self.certificates.all.remove(&Owner::Server(deleted.id));
         self.pass_certificate_on(&deleted.profile, deleted.history.ancestor);
     }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{ChoicesFound, ComputeEvent, Event, SettingChange, SettingsEvent, VpsOption};
-use log_format::ids::VpsId;
+use log_format::event::{ChoicesFound, ComputeEvent, Event, SettingChange, SettingsEvent, ServerOption};
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::compute::command::Choice;
@@ -16,16 +16,16 @@ impl Choice {
             return changed.changes.iter().any(is_scope).then_some(Self::BlockScope);
         }
         let Event::Compute(event) = event else { return None };
-        let ComputeEvent::VpsChanged(changed) = &**event else { return None };
-        let before = VpsOption::restart_when_silent(&changed.before.options);
-        let after = VpsOption::restart_when_silent(&changed.after.options);
-        (before != after).then_some(Self::Restart(changed.vps))
+        let ComputeEvent::ServerChanged(changed) = &**event else { return None };
+        let before = ServerOption::restart_when_silent(&changed.before.options);
+        let after = ServerOption::restart_when_silent(&changed.after.options);
+        (before != after).then_some(Self::Restart(changed.server))
     }
 
-    pub(in crate::decide::compute) const fn server(self) -> Option<VpsId> {
+    pub(in crate::decide::compute) const fn server(self) -> Option<ServerId> {
         match self {
             Self::BlockScope => None,
-            Self::Restart(vps) => Some(vps),
+            Self::Restart(server) => Some(server),
         }
     }
 }
@@ -40,7 +40,7 @@ pub(in crate::decide::compute) struct Choices {
 }
 
 impl Choices {
-    pub(super) fn begin(&mut self, servers: Vec<VpsId>) {
+    pub(super) fn begin(&mut self, servers: Vec<ServerId>) {
         self.open = servers.into_iter().map(Choice::Restart).chain([Choice::BlockScope]).collect();
     }
 
@@ -54,8 +54,8 @@ impl Choices {
         if found.has_block_scope {
             self.open.remove(&Choice::BlockScope);
         }
-        for vps in &found.servers {
-            self.open.remove(&Choice::Restart(*vps));
+        for server in &found.servers {
+            self.open.remove(&Choice::Restart(*server));
         }
         self.knows_earlier = true;
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{DataShare, Integrity, Problem, Repository};
-use log_format::ids::{RecoveryPointId, VpsId};
+use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -57,18 +57,18 @@ pub struct RecoveryPointFacts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct History {
     /// The id that the server had before any restore.
-    pub(in crate::decide::compute) original: VpsId,
+    pub(in crate::decide::compute) original: ServerId,
     /// The first server that had this one's data, before any restore or import.
-    pub(in crate::decide::compute) ancestor: VpsId,
+    pub(in crate::decide::compute) ancestor: ServerId,
     /// The server from whose backup this one was restored, if this one can replace it.
-    pub(in crate::decide::compute) restored_from: Option<VpsId>,
+    pub(in crate::decide::compute) restored_from: Option<ServerId>,
     pub(in crate::decide::compute) had_job: bool,
     pub(in crate::decide::compute) had_replica: bool,
     pub(in crate::decide::compute) had_backup: bool,
 }
 
 impl History {
-    pub(in crate::decide::compute) const fn new(id: VpsId) -> Self {
+    pub(in crate::decide::compute) const fn new(id: ServerId) -> Self {
         Self {
             original: id,
             ancestor: id,

@@ -2,46 +2,46 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{Swap, VpsOption, VpsSpec};
-use log_format::ids::VpsId;
+use log_format::event::{Swap, ServerOption, ServerSpec};
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// Limits on what a server shares with its neighbours: processes, swap, disk I/O and bandwidth.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Limits(Vec<VpsOption>);
+pub struct Limits(Vec<ServerOption>);
 
 impl Limits {
     /// Whether an option is one of the four limits.
-    pub const fn covers(option: &VpsOption) -> bool {
+    pub const fn covers(option: &ServerOption) -> bool {
         matches!(
             option,
-            VpsOption::Processes(_) | VpsOption::Swap(_) | VpsOption::Io(_) | VpsOption::Bandwidth(_)
+            ServerOption::Processes(_) | ServerOption::Swap(_) | ServerOption::Io(_) | ServerOption::Bandwidth(_)
         )
     }
 
     /// The limits among these options.
-    pub(in crate::decide::compute) fn among(options: &[VpsOption]) -> Self {
+    pub(in crate::decide::compute) fn among(options: &[ServerOption]) -> Self {
         Self(options.iter().filter(|option| amount_of(option).is_some()).cloned().collect())
     }
 
     /// The limits that are set.
-    pub fn options(&self) -> &[VpsOption] {
+    pub fn options(&self) -> &[ServerOption] {
         &self.0
     }
 
     /// Replaces a limit. Its default value lifts it.
-    pub(in crate::decide::compute) fn set(&mut self, limit: &VpsOption) {
+    pub(in crate::decide::compute) fn set(&mut self, limit: &ServerOption) {
         self.lift(limit);
         self.0.extend(amount_of(limit).map(|_| limit.clone()));
         self.0.sort();
     }
 
-    pub(in crate::decide::compute) fn lift(&mut self, limit: &VpsOption) {
+    pub(in crate::decide::compute) fn lift(&mut self, limit: &ServerOption) {
         self.0.retain(|own| own.name() != limit.name());
     }
 
     /// Whether an option stays within these limits.
-    pub(in crate::decide::compute) fn admit(&self, option: &VpsOption) -> bool {
+    pub(in crate::decide::compute) fn admit(&self, option: &ServerOption) -> bool {
         let own = self.0.iter().find(|own| own.name() == option.name()).and_then(amount_of);
         own.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
     }
@@ -58,10 +58,10 @@ impl Limits {
     }
 }
 
-fn amount_of(option: &VpsOption) -> Option<u64> {
-    if let VpsOption::Swap(Swap(bytes)) = option {
+fn amount_of(option: &ServerOption) -> Option<u64> {
+    if let ServerOption::Swap(Swap(bytes)) = option {
         *bytes
-    } else if let VpsOption::Processes(most) | VpsOption::Io(most) | VpsOption::Bandwidth(most) = option {
+    } else if let ServerOption::Processes(most) | ServerOption::Io(most) | ServerOption::Bandwidth(most) = option {
         (*most != 0).then(|| u64::from(*most))
     } else {
         None
@@ -81,14 +81,14 @@ pub(in crate::decide::compute) struct Imposed {
 pub(in crate::decide::compute) struct CustomerLimits {
     /// The limits for all servers of a partition.
     pub(in crate::decide::compute) of_partitions: BTreeMap<String, Limits>,
-    pub(in crate::decide::compute) of_servers: BTreeMap<VpsId, Imposed>,
+    pub(in crate::decide::compute) of_servers: BTreeMap<ServerId, Imposed>,
     /// The lowest limits that the deleted servers of a partition had from the provider.
     pub(in crate::decide::compute) of_deleted: BTreeMap<String, Limits>,
     /// The partitions whose default quota of memory is a share of the cluster.
     pub(in crate::decide::compute) with_share: BTreeSet<String>,
     pub(in crate::decide::compute) suspended: BTreeSet<String>,
     /// The last measured size of the volumes that were larger than their settings say.
-    pub(in crate::decide::compute) volumes: BTreeMap<VpsId, u64>,
+    pub(in crate::decide::compute) volumes: BTreeMap<ServerId, u64>,
     /// The servers of the cluster whose state was restored.
-    pub(in crate::decide::compute) remembered: BTreeMap<VpsId, VpsSpec>,
+    pub(in crate::decide::compute) remembered: BTreeMap<ServerId, ServerSpec>,
 }

@@ -2,13 +2,13 @@
 
 use log_format::event::{
     BackupTarget, ReplicationInterval, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, OwnFailover,
-    Selection, VpsOption,
+    Selection, ServerOption,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Compute, ScheduleState, Vps};
+use super::{Compute, ScheduleState, Server};
 use crate::decide::Calendar;
 
 /// The cluster's own replication job. No other job's name has an underscore.
@@ -47,16 +47,16 @@ impl ScheduleState {
     }
 
     /// The minutes between two copies of a server.
-    pub fn cycle_of(&self, vps: &Vps) -> u16 {
-        let own = vps.safety.copies.as_ref().filter(|(job, _)| *job == self.schedule.name);
+    pub fn cycle_of(&self, server: &Server) -> u16 {
+        let own = server.safety.copies.as_ref().filter(|(job, _)| *job == self.schedule.name);
         own.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
     }
 
     /// Who takes a server over from this job's recovery points.
-    pub fn failover_of(&self, vps: &Vps) -> FailoverMode {
-        let is_raised = vps.safety.failover == FailoverMode::Automatic;
-        let usual = if self.follows_defaults || is_raised { vps.safety.failover } else { self.failover.mode };
-        vps.profile.failover().mode().unwrap_or(usual)
+    pub fn failover_of(&self, server: &Server) -> FailoverMode {
+        let is_raised = server.safety.failover == FailoverMode::Automatic;
+        let usual = if self.follows_defaults || is_raised { server.safety.failover } else { self.failover.mode };
+        server.profile.failover().mode().unwrap_or(usual)
     }
 
     /// Whether its copies begin in the rounds of the defaults, and not at times of its own.
@@ -122,11 +122,11 @@ impl Compute {
     /// Gives the defaults back to the servers from which jobs had taken them. No job is `forced`
     /// unless a person has said so, and such a server keeps that choice as its own setting.
     pub(super) fn end_displacement_by_jobs(&mut self) {
-        let is_forced = |vps: &&mut Vps| {
-            vps.safety.failover == FailoverMode::Forced && vps.profile.failover() == OwnFailover::Default
+        let is_forced = |server: &&mut Server| {
+            server.safety.failover == FailoverMode::Forced && server.profile.failover() == OwnFailover::Default
         };
-        for vps in self.servers.values_mut().filter(is_forced) {
-            vps.profile.set(VpsOption::Failover(OwnFailover::Manual));
+        for server in self.servers.values_mut().filter(is_forced) {
+            server.profile.set(ServerOption::Failover(OwnFailover::Manual));
         }
         self.follow_defaults();
     }
@@ -140,20 +140,20 @@ impl Compute {
     }
 
     /// Call it after a change of a server's settings or host.
-    pub(super) fn update_safety(&mut self, id: VpsId) {
-        let Some(vps) = self.vps(id) else { return };
-        let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), vps);
-        self.servers.entry(id).and_modify(|vps| {
-            vps.safety = safety;
-            let selecting = self.plans.values().filter(|plan| plan.selects(vps));
-            vps.schedules = selecting.map(|plan| plan.schedule.name.clone()).collect();
+    pub(super) fn update_safety(&mut self, id: ServerId) {
+        let Some(server) = self.server(id) else { return };
+        let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), server);
+        self.servers.entry(id).and_modify(|server| {
+            server.safety = safety;
+            let selecting = self.plans.values().filter(|plan| plan.selects(server));
+            server.schedules = selecting.map(|plan| plan.schedule.name.clone()).collect();
         });
     }
 
     /// What these defaults would make of a server. Its own settings come before them. A person's
     /// job takes nothing away, and can make the failover automatic.
-    pub fn safety_under(&self, defaults: &Defaults, vps: &Vps) -> EffectiveDefaults {
-        let selecting = self.plans().filter(|plan| vps.is_in(&plan.schedule.selection));
+    pub fn safety_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
+        let selecting = self.plans().filter(|plan| server.is_in(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);
         let customers = |is_replication: bool| {
             let is_customers = |plan: &&&ScheduleState| {
@@ -161,15 +161,15 @@ impl Compute {
             };
             following.iter().find(is_customers).map(|plan| plan.schedule.name.clone())
         };
-        let minutes = match vps.profile.copy_every() {
+        let minutes = match server.profile.copy_every() {
             ReplicationInterval::Minutes(minutes) => Some(minutes),
-            ReplicationInterval::Default if !self.is_shared(&vps.place) => defaults.copy_minutes,
+            ReplicationInterval::Default if !self.is_shared(&server.place) => defaults.copy_minutes,
             ReplicationInterval::Default | ReplicationInterval::Off => None,
         };
         let is_raised = explicit
             .iter()
             .any(|plan| plan.schedule.destination.is_host() && plan.failover.mode == FailoverMode::Automatic);
-        let backups = match (vps.profile.backup(), &defaults.backup) {
+        let backups = match (server.profile.backup(), &defaults.backup) {
             (BackupTarget::Dataset(name), _) if self.dataset(name).is_some() => {
                 Some(format!("{BACKUPS_IN}{name}"))
             }
@@ -183,22 +183,22 @@ impl Compute {
             failover: if is_raised { FailoverMode::Automatic } else { defaults.failover },
             backups,
         };
-        if self.has(Feature::JobsOnlyAdd) { safety } else { self.displaced_by(&explicit, vps, safety) }
+        if self.has(Feature::JobsOnlyAdd) { safety } else { self.displaced_by(&explicit, server, safety) }
     }
 
     /// What is left of a server's safety in the older part of a log, where a person's jobs replace
     /// the defaults.
-    fn displaced_by(&self, jobs: &[&ScheduleState], vps: &Vps, mut safety: EffectiveDefaults) -> EffectiveDefaults {
+    fn displaced_by(&self, jobs: &[&ScheduleState], server: &Server, mut safety: EffectiveDefaults) -> EffectiveDefaults {
         let to_hosts = || jobs.iter().filter(|plan| plan.schedule.destination.is_host());
         // A job does not copy a server that was made on its target.
         let leaves_out = |plan: &&ScheduleState| {
-            matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host)
-                && vps.former_place.is_none()
+            matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host)
+                && server.former_place.is_none()
         };
-        if vps.profile.copy_every() == ReplicationInterval::Default && !to_hosts().all(leaves_out) {
+        if server.profile.copy_every() == ReplicationInterval::Default && !to_hosts().all(leaves_out) {
             safety.copies = None;
         }
-        let has_own_dataset = vps.profile.backup().dataset().is_some_and(|name| self.dataset(name).is_some());
+        let has_own_dataset = server.profile.backup().dataset().is_some_and(|name| self.dataset(name).is_some());
         if !has_own_dataset && jobs.iter().any(|plan| !plan.is_replication()) {
             safety.backups = None;
         }

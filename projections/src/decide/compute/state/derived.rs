@@ -3,24 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use log_format::event::{LeaseAbsence, FenceStage, Forwards, JobOutcome, VpsNetwork};
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::event::{LeaseAbsence, FenceStage, Forwards, JobOutcome, ServerNetwork};
+use log_format::ids::{HostId, JobId, ServerId};
 use log_format::time::Timestamp;
 
 use super::job::Job;
-use super::{Compute, Vps};
+use super::{Compute, Server};
 
 /// Each part is made when a reader first needs it, and is dropped after the next event. So the fold
 /// must not use it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Derived {
     booked: OnceLock<BTreeMap<HostId, u64>>,
-    failed_failovers: OnceLock<BTreeMap<VpsId, JobId>>,
-    by_host: OnceLock<BTreeMap<HostId, Vec<VpsId>>>,
+    failed_failovers: OnceLock<BTreeMap<ServerId, JobId>>,
+    by_host: OnceLock<BTreeMap<HostId, Vec<ServerId>>>,
     fallen_silent: OnceLock<Vec<(HostId, Timestamp)>>,
-    by_network: OnceLock<BTreeMap<String, BTreeSet<VpsId>>>,
-    stages_due: OnceLock<Vec<(VpsId, FenceStage)>>,
-    forwarded: OnceLock<Vec<VpsId>>,
+    by_network: OnceLock<BTreeMap<String, BTreeSet<ServerId>>>,
+    stages_due: OnceLock<Vec<(ServerId, FenceStage)>>,
+    forwarded: OnceLock<Vec<ServerId>>,
 }
 
 impl Compute {
@@ -28,11 +28,11 @@ impl Compute {
     pub fn booked_memory(&self, host: HostId) -> u64 {
         let booked = self.derived.booked.get_or_init(|| {
             let moves = self.open_jobs().filter(|job| job.changes_host());
-            let coming = moves.filter_map(|job| Some((job.work.target()?.host, self.vps(job.vps()?)?)));
-            let there = self.servers().map(|vps| (vps.place.host, vps));
+            let coming = moves.filter_map(|job| Some((job.work.target()?.host, self.server(job.server()?)?)));
+            let there = self.servers().map(|server| (server.place.host, server));
             let mut booked = BTreeMap::<HostId, u64>::new();
-            for (host, vps) in there.chain(coming.filter(|(to, vps)| vps.place.host != *to)) {
-                *booked.entry(host).or_default() += vps.profile.memory_bytes;
+            for (host, server) in there.chain(coming.filter(|(to, server)| server.place.host != *to)) {
+                *booked.entry(host).or_default() += server.profile.memory_bytes;
             }
             booked
         });
@@ -40,15 +40,15 @@ impl Compute {
     }
 
     /// The newest failover of a server that has failed.
-    pub(crate) fn failed_failover(&self, vps: VpsId) -> Option<&Job> {
+    pub(crate) fn failed_failover(&self, server: ServerId) -> Option<&Job> {
         let failed = self.derived.failed_failovers.get_or_init(|| {
             let ended = self.ended.iter().filter_map(|id| self.job(*id));
             ended
                 .filter(|job| matches!(job.end, Some((_, JobOutcome::Failed(_)))) && self.is_failover(job))
-                .filter_map(|job| Some((job.vps()?, job.id)))
+                .filter_map(|job| Some((job.server()?, job.id)))
                 .collect()
         });
-        self.job(*failed.get(&vps)?)
+        self.job(*failed.get(&server)?)
     }
 
     /// Whether a host can run servers, and Palisade has not stopped there in order.
@@ -65,41 +65,41 @@ impl Compute {
     }
 
     /// The servers whose fencing by their gateway should begin or end now.
-    pub(in crate::decide::compute) fn stages_due(&self) -> &[(VpsId, FenceStage)] {
+    pub(in crate::decide::compute) fn stages_due(&self) -> &[(ServerId, FenceStage)] {
         self.derived.stages_due.get_or_init(|| self.next_stages())
     }
 
     /// The servers that have forwards.
-    pub fn forwards(&self) -> impl Iterator<Item = (&Vps, &Forwards)> {
+    pub fn forwards(&self) -> impl Iterator<Item = (&Server, &Forwards)> {
         let with_forwards =
-            || self.servers().filter(|vps| vps.forwards().is_some()).map(|vps| vps.id).collect();
-        let all = self.derived.forwarded.get_or_init(with_forwards).iter().filter_map(|id| self.vps(*id));
-        all.filter_map(|vps| Some((vps, vps.forwards()?)))
+            || self.servers().filter(|server| server.forwards().is_some()).map(|server| server.id).collect();
+        let all = self.derived.forwarded.get_or_init(with_forwards).iter().filter_map(|id| self.server(*id));
+        all.filter_map(|server| Some((server, server.forwards()?)))
     }
 
     /// The servers of a host.
-    pub fn servers_at(&self, host: HostId) -> impl Iterator<Item = &Vps> {
+    pub fn servers_at(&self, host: HostId) -> impl Iterator<Item = &Server> {
         let by_host = self.derived.by_host.get_or_init(|| {
             let mut by_host = BTreeMap::<_, Vec<_>>::new();
-            self.servers().for_each(|vps| by_host.entry(vps.place.host).or_default().push(vps.id));
+            self.servers().for_each(|server| by_host.entry(server.place.host).or_default().push(server.id));
             by_host
         });
-        by_host.get(&host).into_iter().flatten().filter_map(|id| self.vps(*id))
+        by_host.get(&host).into_iter().flatten().filter_map(|id| self.server(*id))
     }
 
     /// The servers with an address in one of the cluster's networks.
-    pub fn servers_on<'a>(&'a self, network: &'a VpsNetwork) -> impl Iterator<Item = &'a Vps> {
+    pub fn servers_on<'a>(&'a self, network: &'a ServerNetwork) -> impl Iterator<Item = &'a Server> {
         let by_network = self.derived.by_network.get_or_init(|| {
             let addresses =
-                self.servers().flat_map(|vps| vps.profile.addresses().map(|own| (own.address, vps.id)));
+                self.servers().flat_map(|server| server.profile.addresses().map(|own| (own.address, server.id)));
             let addresses = BTreeSet::from_iter(addresses);
-            let inside = |VpsNetwork { name, range, .. }: &VpsNetwork| {
-                let from_first = addresses.range((range.network(), VpsId::new([0; 16]))..);
+            let inside = |ServerNetwork { name, range, .. }: &ServerNetwork| {
+                let from_first = addresses.range((range.network(), ServerId::new([0; 16]))..);
                 let own = from_first.take_while(|(address, _)| range.contains(address));
                 (name.clone(), own.map(|(_, id)| *id).collect())
             };
             self.networks.values().map(inside).collect()
         });
-        by_network.get(&network.name).into_iter().flatten().filter_map(|id| self.vps(*id))
+        by_network.get(&network.name).into_iter().flatten().filter_map(|id| self.server(*id))
     }
 }

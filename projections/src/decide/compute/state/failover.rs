@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{LeaseAbsence, LeasePolicy};
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -19,13 +19,13 @@ pub struct Drain {
     /// When the servers move even if they have calls.
     pub deadline: Timestamp,
     /// The servers that have left during the drain and have not moved since, with their hosts.
-    pub(in crate::decide::compute) moved: BTreeMap<VpsId, HostId>,
+    pub(in crate::decide::compute) moved: BTreeMap<ServerId, HostId>,
     /// The move of each server since a person last asked. A move that fails is not repeated.
-    pub(in crate::decide::compute) attempts: BTreeMap<VpsId, JobId>,
+    pub(in crate::decide::compute) attempts: BTreeMap<ServerId, JobId>,
 }
 
 impl Drain {
-    pub(super) fn forget_server(&mut self, id: VpsId) {
+    pub(super) fn forget_server(&mut self, id: ServerId) {
         self.moved.remove(&id);
         self.attempts.remove(&id);
     }

@@ -7,7 +7,7 @@ use log_format::event::{
     Feature, FenceStage, FenceStageSet, GuestPath, NetworkFence, NetworkFenceSet, PathProbed, Sealed,
     ServersAsked,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -43,9 +43,9 @@ pub(in crate::decide::compute) struct Fencing {
     pub(in crate::decide::compute) key: Option<Sealed>,
     /// By the network's name in lower case.
     pub(in crate::decide::compute) networks: BTreeMap<String, ProbedNetwork>,
-    pub(in crate::decide::compute) servers: BTreeMap<VpsId, GatewayFence>,
+    pub(in crate::decide::compute) servers: BTreeMap<ServerId, GatewayFence>,
     /// Whether a server answers each host that asks for it, and since when.
-    pub(in crate::decide::compute) answers: BTreeMap<VpsId, BTreeMap<HostId, (bool, Timestamp)>>,
+    pub(in crate::decide::compute) answers: BTreeMap<ServerId, BTreeMap<HostId, (bool, Timestamp)>>,
     /// When a host last got a lost uplink back.
     pub(in crate::decide::compute) uplink_back_at: Timestamp,
 }
@@ -81,7 +81,7 @@ impl Fencing {
         self.answers.retain(|_, answers| !answers.is_empty());
     }
 
-    pub(in crate::decide::compute) fn forget_server(&mut self, id: VpsId) {
+    pub(in crate::decide::compute) fn forget_server(&mut self, id: ServerId) {
         self.servers.remove(&id);
         self.answers.remove(&id);
     }
@@ -117,7 +117,7 @@ impl Compute {
         at: Timestamp,
     ) {
         for id in servers {
-            let first = self.vps(*id).and_then(|vps| vps.profile.addresses().next());
+            let first = self.server(*id).and_then(|server| server.profile.addresses().next());
             let first = first.map(|own| (own.network.clone(), own.address));
             match (stage, first) {
                 (FenceStage::Off, _) => self.fencing.forget_server(*id),
@@ -134,7 +134,7 @@ impl Compute {
     }
 
     /// A server's new host may have either kind of lease for it, as when a move turns back.
-    pub(super) fn move_fence(&mut self, id: VpsId, to: HostId, at: Timestamp) {
+    pub(super) fn move_fence(&mut self, id: ServerId, to: HostId, at: Timestamp) {
         self.fencing.answers.remove(&id);
         let Some(fence) = self.fencing.servers.get(&id) else { return };
         let goes_on = fence.stage != FenceStage::Disarming

@@ -5,16 +5,16 @@ use std::net::IpAddr;
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostCapabilitiesReported,
     JobKind, JobStepDone, MailEvent, MembershipEvent, NetworkServicesSet, Output, Pool, PoolRef, Selection,
-    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
+    Step, ServerAdded, ServerChanged, ServerMoved, ServerObserved, ServerOption, ServerPowerSet, ServerSpec,
 };
-use log_format::ids::{CommandId, Epoch, Level, VpsId};
+use log_format::ids::{CommandId, Epoch, Level, ServerId};
 use log_format::time::Timestamp;
 
 use super::copies::History;
 use super::defaults::EffectiveDefaults;
 use super::derived::Derived;
 use super::job::StepResult;
-use super::{Compute, EngineHost, ScheduleState, Vps};
+use super::{Compute, EngineHost, ScheduleState, Server};
 use crate::alert_kinds::AlertKind;
 
 /// The most former server addresses that the state keeps.
@@ -30,7 +30,7 @@ impl Compute {
         if let Event::Compute(event) = event {
             // Entering a server must not make every host plan its actions again.
             self.revision +=
-                u64::from(!matches!(**event, ComputeEvent::VpsEntered(_) | ComputeEvent::CallsRead(_)));
+                u64::from(!matches!(**event, ComputeEvent::ServerEntered(_) | ComputeEvent::CallsRead(_)));
             self.follow_outages(event, at);
             self.evolve_compute_event(event, command, at);
             self.follow_faults(event, at);
@@ -70,8 +70,8 @@ impl Compute {
                 self.end_displacement_by_jobs();
             }
             if !had_choices && self.has(Feature::ChosenSettings) {
-                let servers = self.servers.values().filter(|vps| vps.is_template_without_restart());
-                self.choices.begin(servers.map(|vps| vps.id).collect());
+                let servers = self.servers.values().filter(|server| server.is_template_without_restart());
+                self.choices.begin(servers.map(|server| server.id).collect());
             }
             self.fence_first_networks(had_customer_limits);
             if !had_customer_limits && self.has(Feature::CustomerLimits) {
@@ -114,9 +114,9 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change that")]
     fn follow_change(&mut self, event: &ComputeEvent) {
         match event {
-            ComputeEvent::VpsAdded(VpsAdded { vps, .. })
-            | ComputeEvent::VpsChanged(VpsChanged { vps, .. }) => self.update_safety(*vps),
-            ComputeEvent::VpsMoved(moved) => self.update_safety(moved.subject.id),
+            ComputeEvent::ServerAdded(ServerAdded { server, .. })
+            | ComputeEvent::ServerChanged(ServerChanged { server, .. }) => self.update_safety(*server),
+            ComputeEvent::ServerMoved(moved) => self.update_safety(moved.subject.id),
             ComputeEvent::JobHandedOver(_)
             | ComputeEvent::ScheduleDefined(_)
             | ComputeEvent::ScheduleRemoved(_)
@@ -150,7 +150,7 @@ impl Compute {
                 self.customer_limits.volumes.insert(measured.subject.id, measured.bytes);
             }
             ComputeEvent::ServerRemembered(known) => {
-                self.customer_limits.remembered.insert(known.vps, known.profile.clone());
+                self.customer_limits.remembered.insert(known.server, known.profile.clone());
             }
             ComputeEvent::FaultObserved(observed) => self.apply_fault(observed, at),
             ComputeEvent::LeasePolicySet(set) => self.apply_lease_policy(set, at),
@@ -178,8 +178,8 @@ impl Compute {
                 self.note_recovery(at);
             }
             ComputeEvent::RecordCarried(_) => {}
-            ComputeEvent::VpsAdopted(adopted) => {
-                self.servers.entry(adopted.subject.id).and_modify(|vps| vps.epoch = adopted.epoch);
+            ComputeEvent::ServerAdopted(adopted) => {
+                self.servers.entry(adopted.subject.id).and_modify(|server| server.epoch = adopted.epoch);
             }
             ComputeEvent::SiteDefined(defined) => self.apply_site_defined(&defined.site),
             ComputeEvent::SiteRemoved(removed) => self.apply_site_removed(&removed.site),
@@ -196,9 +196,9 @@ impl Compute {
             ComputeEvent::SourceServerSet(set) => self.apply_source_server_set(set),
             ComputeEvent::PowerAtSiteSet(set) => {
                 self.sites.away.entry(set.subject.id).and_modify(|away| away.is_off = !set.is_on);
-                self.servers.entry(set.subject.id).and_modify(|vps| vps.was_stopped_at_site = !set.is_on);
+                self.servers.entry(set.subject.id).and_modify(|server| server.was_stopped_at_site = !set.is_on);
             }
-            ComputeEvent::VpsImported(imported) => self.note_ancestor(imported.subject.id, imported.original),
+            ComputeEvent::ServerImported(imported) => self.note_ancestor(imported.subject.id, imported.original),
             ComputeEvent::NetworkDefined(defined) => {
                 self.note_new_network(&defined.network.name);
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
@@ -219,12 +219,12 @@ impl Compute {
             ComputeEvent::PathProbed(probed) => self.fencing.apply_path(probed),
             ComputeEvent::FenceStageSet(set) => self.apply_fence_stage(set, at),
             ComputeEvent::ServersAsked(asked) => self.fencing.apply_asked(asked, at),
-            ComputeEvent::VpsRanAlone(ran) => {
-                self.change_desired_state(ran.subject.id, |vps| vps.epoch = ran.epoch);
+            ComputeEvent::ServerRanAlone(ran) => {
+                self.change_desired_state(ran.subject.id, |server| server.epoch = ran.epoch);
             }
-            ComputeEvent::VpsKept(kept) => self.apply_vps_kept(kept, at),
-            ComputeEvent::VpsUndeleted(undeleted) => self.apply_vps_undeleted(undeleted),
-            ComputeEvent::VpsPurged(purged) => drop(self.kept.servers.remove(&purged.subject.id)),
+            ComputeEvent::ServerKept(kept) => self.apply_server_kept(kept, at),
+            ComputeEvent::ServerUndeleted(undeleted) => self.apply_server_undeleted(undeleted),
+            ComputeEvent::ServerPurged(purged) => drop(self.kept.servers.remove(&purged.subject.id)),
             ComputeEvent::PartitionKept(kept) => self.apply_partition_kept(kept, at),
             ComputeEvent::PartitionUndeleted(undeleted) => self.apply_partition_undeleted(undeleted),
             ComputeEvent::PartitionPurged(purged) => self.apply_partition_purged(purged.removed_at),
@@ -264,7 +264,7 @@ impl Compute {
             ComputeEvent::GuestSetupSealed(sealed) => {
                 self.jobs.entry(sealed.job).and_modify(|job| job.setup = Some(sealed.setup.clone()));
             }
-            ComputeEvent::VpsEntered(entered) => self.note_access(&entered.access),
+            ComputeEvent::ServerEntered(entered) => self.note_access(&entered.access),
             ComputeEvent::SnapshotRemoved(_) => {}
             ComputeEvent::BridgeObserved(observed) => {
                 self.bridges_mut(&observed.network).states.insert(observed.host, observed.state);
@@ -272,23 +272,23 @@ impl Compute {
             ComputeEvent::NetworkClassified(found) => {
                 self.bridges_mut(&found.network).is_own = Some(found.is_own)
             }
-            ComputeEvent::VpsAdded(added) => self.apply_vps_added(added, at),
-            ComputeEvent::VpsChanged(changed) => {
-                self.note_holder(changed.vps, Some(&changed.after), at);
+            ComputeEvent::ServerAdded(added) => self.apply_server_added(added, at),
+            ComputeEvent::ServerChanged(changed) => {
+                self.note_holder(changed.server, Some(&changed.after), at);
                 self.hand_over_copies(changed);
-                self.apply_vps_changed(changed);
+                self.apply_server_changed(changed);
                 if changed.before.partition != changed.after.partition {
-                    self.usage.note_server(&changed.after.partition, changed.vps, at);
-                    self.take_limits_as_imposed(changed.vps);
+                    self.usage.note_server(&changed.after.partition, changed.server, at);
+                    self.take_limits_as_imposed(changed.server);
                 }
             }
-            ComputeEvent::VpsPowerSet(set) => {
+            ComputeEvent::ServerPowerSet(set) => {
                 self.overrule_batches(&[set.subject.id], set.is_on);
                 self.apply_power_set(set);
             }
-            ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
-            ComputeEvent::VpsMoved(moved) => self.apply_vps_moved(moved, at),
-            ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
+            ComputeEvent::ServerObserved(observed) => self.apply_server_observed(observed, at),
+            ComputeEvent::ServerMoved(moved) => self.apply_server_moved(moved, at),
+            ComputeEvent::ServerRemoved(removed) => self.apply_server_removed(removed.subject.id, at),
             ComputeEvent::SipAnswered(answered) => self.apply_sip_answered(answered),
             ComputeEvent::JobStarted(started) => self.apply_job_started(started, command, at),
             ComputeEvent::JobPlanned(planned) => self.apply_job_plan(planned),
@@ -302,8 +302,8 @@ impl Compute {
             ComputeEvent::JobHandedOver(handed) => {
                 let Some(job) = self.jobs.get_mut(&handed.job) else { return };
                 (job.at, job.epoch, job.failures) = (handed.to.clone(), job.epoch.next(), 0);
-                if let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id)) {
-                    (vps.place, vps.epoch) = (job.at.clone(), job.epoch);
+                if let Some(server) = job.server().and_then(|id| self.servers.get_mut(&id)) {
+                    (server.place, server.epoch) = (job.at.clone(), job.epoch);
                 }
             }
             ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
@@ -381,21 +381,21 @@ impl Compute {
         }
     }
 
-    fn apply_power_set(&mut self, set: &VpsPowerSet) {
+    fn apply_power_set(&mut self, set: &ServerPowerSet) {
         let id = set.subject.id;
         if set.is_on {
             self.change_source_server(id, |own| own.returning = None);
             self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
-            self.servers.entry(id).and_modify(|vps| vps.was_stopped_at_site = false);
+            self.servers.entry(id).and_modify(|server| server.was_stopped_at_site = false);
         }
         for job in &self.open {
-            if let Some(job) = self.jobs.get_mut(job).filter(|job| job.vps() == Some(id)) {
+            if let Some(job) = self.jobs.get_mut(job).filter(|job| job.server() == Some(id)) {
                 job.is_switched_off = !set.is_on;
             }
         }
-        self.change_desired_state(id, |vps| {
-            (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
-            vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
+        self.change_desired_state(id, |server| {
+            (server.is_on, server.stop_grace) = (set.is_on, set.grace_seconds);
+            server.longest_grace = server.longest_grace.max(set.grace_seconds);
         });
     }
 
@@ -403,13 +403,13 @@ impl Compute {
     /// a host changes its NAT only when it starts or reconfigures a server.
     fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
         self.services.insert(name.to_ascii_lowercase(), services.clone());
-        let is_affected = |vps: &&Vps| {
-            vps.is_on
-                && (vps.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_in(self.level))
-                && vps.profile.addresses().any(|own| own.network == *name)
+        let is_affected = |server: &&Server| {
+            server.is_on
+                && (server.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_in(self.level))
+                && server.profile.addresses().any(|own| own.network == *name)
         };
-        for id in Vec::from_iter(self.servers().filter(is_affected).map(|vps| vps.id)) {
-            self.change_desired_state(id, |vps| vps.is_outdated = true);
+        for id in Vec::from_iter(self.servers().filter(is_affected).map(|server| server.id)) {
+            self.change_desired_state(id, |server| server.is_outdated = true);
         }
     }
 
@@ -420,12 +420,12 @@ impl Compute {
         // The server stays on its host, and must not be shown as running until it runs again.
         if *step == Step::Stop
             && matches!(job.work, JobKind::Restart | JobKind::Rollback { .. })
-            && let Some(vps) = job.vps()
+            && let Some(server) = job.server()
         {
             let stop = if let Output::Stopped(stop) = output { Some(*stop) } else { None };
-            self.change_desired_state(vps, |vps| {
-                (vps.condition, vps.last_stop) = ((Condition::Stopped(stop), at), stop.or(vps.last_stop));
-                vps.former_addresses.clear();
+            self.change_desired_state(server, |server| {
+                (server.condition, server.last_stop) = ((Condition::Stopped(stop), at), stop.or(server.last_stop));
+                server.former_addresses.clear();
             });
         }
         self.enter_epoch(*id);
@@ -445,8 +445,8 @@ impl Compute {
         }
     }
 
-    fn apply_vps_added(&mut self, VpsAdded { vps: id, profile, place, is_on }: &VpsAdded, at: Timestamp) {
-        let mut vps = Vps {
+    fn apply_server_added(&mut self, ServerAdded { server: id, profile, place, is_on }: &ServerAdded, at: Timestamp) {
+        let mut server = Server {
             id: *id,
             profile: profile.clone(),
             place: place.clone(),
@@ -473,27 +473,27 @@ impl Compute {
             schedules: Vec::new(),
             lost: Default::default(),
         };
-        vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
+        server.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&server));
         self.retired.retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
         self.note_holder(*id, Some(profile), at);
         self.usage.note_server(&profile.partition, *id, at);
         self.customer_limits.remembered.remove(id);
-        self.servers.insert(*id, vps);
+        self.servers.insert(*id, server);
     }
 
-    fn apply_vps_changed(&mut self, VpsChanged { vps: id, after, before, is_live }: &VpsChanged) {
+    fn apply_server_changed(&mut self, ServerChanged { server: id, after, before, is_live }: &ServerChanged) {
         let applies_at_once = self.applies_while_running(before, after);
-        let Some(vps) = self.servers.get_mut(id) else { return };
-        let primary_mac = |spec: &VpsSpec| spec.nics.first().map(|card| card.mac);
-        vps.follow_addresses(after);
-        let granted = VpsOption::Reachability(vps.profile.reachability().clone());
-        vps.profile = after.clone();
-        vps.profile.set(granted);
-        vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
-        vps.is_mac_live = *is_live || (vps.is_mac_live && primary_mac(after) == primary_mac(before));
-        vps.is_outdated |= applies_at_once;
-        if *is_live || (applies_at_once && vps.is_on) {
+        let Some(server) = self.servers.get_mut(id) else { return };
+        let primary_mac = |spec: &ServerSpec| spec.nics.first().map(|card| card.mac);
+        server.follow_addresses(after);
+        let granted = ServerOption::Reachability(server.profile.reachability().clone());
+        server.profile = after.clone();
+        server.profile.set(granted);
+        server.longest_grace = server.longest_grace.max(after.grace_seconds);
+        server.is_mac_live = *is_live || (server.is_mac_live && primary_mac(after) == primary_mac(before));
+        server.is_outdated |= applies_at_once;
+        if *is_live || (applies_at_once && server.is_on) {
             self.change_desired_state(*id, |_| {});
         }
         self.retired.retain(|address| !after.has_address(*address));
@@ -501,8 +501,8 @@ impl Compute {
     }
 
     /// Whether a running server has to be reconfigured for a change.
-    fn applies_while_running(&self, before: &VpsSpec, after: &VpsSpec) -> bool {
-        let is_of_port_or_disk = |option: &&VpsOption| !matches!(option, VpsOption::Cpus(_));
+    fn applies_while_running(&self, before: &ServerSpec, after: &ServerSpec) -> bool {
+        let is_of_port_or_disk = |option: &&ServerOption| !matches!(option, ServerOption::Cpus(_));
         match after.engine {
             EngineKind::Lxc => {
                 after.engine_options().ne(before.engine_options())
@@ -521,7 +521,7 @@ impl Compute {
         self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED_ADDRESSES));
     }
 
-    fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
+    fn apply_server_moved(&mut self, ServerMoved { subject, to, mac_held_by }: &ServerMoved, at: Timestamp) {
         self.note_move_in_drains(subject.id, to.host);
         self.move_image(subject.id, to);
         self.move_fence(subject.id, to.host, at);
@@ -538,45 +538,45 @@ impl Compute {
     /// Changes a server's desired state, and marks it as not yet confirmed by its host.
     pub(in crate::decide::compute) fn change_desired_state(
         &mut self,
-        id: VpsId,
-        change: impl FnOnce(&mut Vps),
+        id: ServerId,
+        change: impl FnOnce(&mut Server),
     ) {
-        if let Some(vps) = self.servers.get_mut(&id) {
-            change(vps);
-            (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
+        if let Some(server) = self.servers.get_mut(&id) {
+            change(server);
+            (server.generation, server.is_reconciled) = (server.generation + 1, false);
         }
     }
 
-    fn apply_vps_observed(&mut self, VpsObserved { subject, condition }: &VpsObserved, at: Timestamp) {
-        let Some(vps) = self.servers.get_mut(&subject.id) else { return };
-        let is_same = std::mem::discriminant(&vps.condition.0) == std::mem::discriminant(condition);
-        vps.condition = (condition.clone(), if is_same { vps.condition.1 } else { at });
+    fn apply_server_observed(&mut self, ServerObserved { subject, condition }: &ServerObserved, at: Timestamp) {
+        let Some(server) = self.servers.get_mut(&subject.id) else { return };
+        let is_same = std::mem::discriminant(&server.condition.0) == std::mem::discriminant(condition);
+        server.condition = (condition.clone(), if is_same { server.condition.1 } else { at });
         // A host applies new addresses first, and a new MAC address in a second request.
-        vps.is_mac_live &= vps.is_outdated && !matches!(condition, Condition::Stopped(_));
-        vps.is_outdated &= matches!(condition, Condition::Failed(_));
-        vps.is_reconciled = true;
+        server.is_mac_live &= server.is_outdated && !matches!(condition, Condition::Stopped(_));
+        server.is_outdated &= matches!(condition, Condition::Failed(_));
+        server.is_reconciled = true;
         // A machine keeps its addresses until its next start.
-        let is_applied = matches!(condition, Condition::Running(_)) && vps.profile.engine == EngineKind::Lxc;
+        let is_applied = matches!(condition, Condition::Running(_)) && server.profile.engine == EngineKind::Lxc;
         if is_applied || matches!(condition, Condition::Stopped(_)) {
-            vps.former_addresses.clear();
+            server.former_addresses.clear();
         }
-        if vps.is_mac_live && !vps.is_outdated {
-            (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
+        if server.is_mac_live && !server.is_outdated {
+            (server.generation, server.is_reconciled) = (server.generation + 1, false);
         }
         if let Condition::Stopped(stop) = condition {
-            (vps.last_stop, vps.longest_grace) = (stop.or(vps.last_stop), vps.profile.grace_seconds);
+            (server.last_stop, server.longest_grace) = (stop.or(server.last_stop), server.profile.grace_seconds);
         }
     }
 
-    fn set_new_host(&mut self, id: VpsId, to: &PoolRef, at: Timestamp) {
-        self.change_desired_state(id, |vps| {
-            let former = std::mem::replace(&mut vps.place, to.clone());
+    fn set_new_host(&mut self, id: ServerId, to: &PoolRef, at: Timestamp) {
+        self.change_desired_state(id, |server| {
+            let former = std::mem::replace(&mut server.place, to.clone());
             if former.host != to.host {
-                vps.former_place = Some(former);
+                server.former_place = Some(former);
             }
-            (vps.condition, vps.is_outdated) = ((Condition::Stopped(None), at), false);
-            vps.waived_at = None;
-            vps.former_addresses.clear();
+            (server.condition, server.is_outdated) = ((Condition::Stopped(None), at), false);
+            server.waived_at = None;
+            server.former_addresses.clear();
         });
         self.plans.values_mut().for_each(|plan| _ = plan.copied_to.remove(&id));
         // No server is replicated to its own host.
@@ -584,7 +584,7 @@ impl Compute {
         self.plans.values_mut().filter(is_there).for_each(|plan| plan.remove_server_from_runs(id, at));
     }
 
-    fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
+    fn apply_server_removed(&mut self, id: ServerId, at: Timestamp) {
         self.note_holder(id, None, at);
         self.remember_deleted(id);
         self.note_removed(id);
@@ -596,10 +596,10 @@ impl Compute {
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
         self.forget_jobs_of_gone_servers();
-        gone.iter().for_each(|vps| self.forget_certificate(vps));
-        gone.iter().for_each(|vps| self.pass_image_on(id, &vps.place));
-        gone.iter().for_each(|vps| self.forget_server_in_sites(id, vps.epoch));
-        self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
+        gone.iter().for_each(|server| self.forget_certificate(server));
+        gone.iter().for_each(|server| self.pass_image_on(id, &server.place));
+        gone.iter().for_each(|server| self.forget_server_in_sites(id, server.epoch));
+        self.retire_addresses(gone.iter().flat_map(|server| server.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);
@@ -612,7 +612,7 @@ impl Compute {
 }
 
 impl ScheduleState {
-    fn remove_server_from_runs(&mut self, id: VpsId, at: Timestamp) {
+    fn remove_server_from_runs(&mut self, id: ServerId, at: Timestamp) {
         self.failing.remove(&id);
         for run in &mut self.runs {
             run.waiting.retain(|waiting| *waiting != id);

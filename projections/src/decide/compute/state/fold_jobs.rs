@@ -6,7 +6,7 @@ use log_format::event::{
     Actor, FailoverPolicy, Feature, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, LeftoverKind,
     LeftoversNoted, RunClaimed, Schedule,
 };
-use log_format::ids::{CommandId, Epoch, JobId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, JobId, RunId, ServerId};
 use log_format::time::Timestamp;
 
 use super::job::{Job, Run, Tally};
@@ -30,15 +30,15 @@ impl Compute {
         self.note_copy_target(&job);
         self.note_attempt_in_drains(&job);
         if matches!(job.work, JobKind::Stop { .. }) {
-            self.overrule_batches(job.vps().as_slice(), false);
+            self.overrule_batches(job.server().as_slice(), false);
         }
         self.note_job_in_repository(&job);
         self.note_copy_to_site(&job);
-        if let (JobKind::Restore { of, .. }, Some(vps)) = (&job.work, job.vps()) {
-            self.note_ancestor(vps, *of);
+        if let (JobKind::Restore { of, .. }, Some(server)) = (&job.work, job.server()) {
+            self.note_ancestor(server, *of);
         }
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
-            run.waiting.retain(|waiting| Some(*waiting) != job.vps());
+            run.waiting.retain(|waiting| Some(*waiting) != job.server());
             run.jobs.push(job.id);
         }
         self.open.push(job.id);
@@ -60,15 +60,15 @@ impl Compute {
     pub(super) fn enter_epoch(&mut self, id: JobId) {
         #[cfg(bug = "start_overtakes_stop")]
         if let Some(job) = self.jobs.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
-            && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
+            && let Some(server) = job.server().and_then(|id| self.servers.get_mut(&id))
         {
-            vps.epoch = job.epoch;
+            server.epoch = job.epoch;
         }
         if let Some(job) =
             self.jobs.get(&id).filter(|job| job.has_own_epoch() && job.controls_start_and_stop())
-            && let Some(vps) = job.vps().and_then(|id| self.servers.get_mut(&id))
+            && let Some(server) = job.server().and_then(|id| self.servers.get_mut(&id))
         {
-            vps.epoch = job.epoch;
+            server.epoch = job.epoch;
         }
     }
 
@@ -80,12 +80,12 @@ impl Compute {
         at: Timestamp,
     ) -> Job {
         let JobStarted { job: id, subject, at: place, work, by } = started.clone();
-        let vps = subject.as_ref().and_then(|subject| self.vps(subject.id));
+        let server = subject.as_ref().and_then(|subject| self.server(subject.id));
         let job = Job {
             id,
             command,
-            profile: vps.map(|vps| vps.profile.clone()),
-            epoch: vps.map_or(Epoch::new(1), |vps| vps.epoch),
+            profile: server.map(|server| server.profile.clone()),
+            epoch: server.map_or(Epoch::new(1), |server| server.epoch),
             subject,
             at: place,
             work,
@@ -129,7 +129,7 @@ impl Compute {
     /// Servers that come and go would otherwise fill the list, and the memory of every host.
     pub(super) fn forget_jobs_of_gone_servers(&mut self) {
         let is_spare = |job: &&Job| {
-            job.vps().is_some_and(|id| !self.servers.contains_key(&id))
+            job.server().is_some_and(|id| !self.servers.contains_key(&id))
                 && !matches!(job.work, JobKind::Takeover { .. })
                 && !matches!(job.end, Some((_, JobOutcome::Failed(_))))
         };
@@ -155,13 +155,13 @@ impl Compute {
         self.open.retain(|open| open != id);
         self.ended.push_back(*id);
         self.forget_ended_job();
-        let Some(vps) = job.vps() else { return };
+        let Some(server) = job.server() else { return };
         if job.has_own_epoch() && !self.waits_for_failover(&job) {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
-            self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
+            self.change_desired_state(server, |server| server.epoch = job.epoch.next());
             // A move that has waited for this job needs a later one still.
-            let waiting = self.open_jobs().find(|other| other.vps() == Some(vps) && other.has_own_epoch());
+            let waiting = self.open_jobs().find(|other| other.server() == Some(server) && other.has_own_epoch());
             if let Some(id) = waiting.map(|other| other.id) {
                 self.jobs.entry(id).and_modify(|other| other.epoch = job.epoch.next().next());
             }
@@ -171,28 +171,28 @@ impl Compute {
             && self.has(Feature::GatewayFencing)
         {
             // A failover that has given way to its source has cost nothing.
-            self.servers.entry(vps).and_modify(|vps| vps.failovers.retain(|(at, _)| *at != job.started_at));
+            self.servers.entry(server).and_modify(|server| server.failovers.retain(|(at, _)| *at != job.started_at));
         }
         if *ending == JobOutcome::Completed {
             self.note_use_of_point(&job);
             self.note_undeleted(&job);
         }
         if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending)
-            && *of != vps
+            && *of != server
         {
-            self.inherit_history(vps, *of);
+            self.inherit_history(server, *of);
         }
-        if let (JobKind::RestoreTest { .. }, JobOutcome::Completed, Some(vps)) =
-            (&job.work, ending, self.servers.get_mut(&vps))
+        if let (JobKind::RestoreTest { .. }, JobOutcome::Completed, Some(server)) =
+            (&job.work, ending, self.servers.get_mut(&server))
         {
-            vps.replica_tested_at = Some(at);
+            server.replica_tested_at = Some(at);
         }
         if let Some((failing, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.tally.add(&job, ending);
             run.end_if_done(at);
             match ending {
-                JobOutcome::Completed => drop(failing.remove(&vps)),
-                JobOutcome::Failed(_) => drop(failing.insert(vps)),
+                JobOutcome::Completed => drop(failing.remove(&server)),
+                JobOutcome::Failed(_) => drop(failing.insert(server)),
                 JobOutcome::Cancelled(_) => {}
             }
         }
@@ -203,7 +203,7 @@ impl Compute {
     pub(in crate::decide::compute) fn run_mut(
         &mut self,
         id: RunId,
-    ) -> Option<(&mut BTreeSet<VpsId>, &mut Run)> {
+    ) -> Option<(&mut BTreeSet<ServerId>, &mut Run)> {
         let mut plans = self.plans.values_mut();
         plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
     }
@@ -216,20 +216,20 @@ impl Compute {
         for leftover in leftovers {
             let leftover = &self.follow_image(leftover);
             if let LeftoverKind::Snapshot(id) = leftover.remains {
-                self.change_source_server(leftover.vps, |own| {
+                self.change_source_server(leftover.server, |own| {
                     own.expected.take_if(|(point, place)| *point == id && *place == leftover.place);
                 });
-                let point = self.point(leftover.vps, id, &leftover.place).cloned();
+                let point = self.point(leftover.server, id, &leftover.place).cloned();
                 let is_in_repository = self.expire(point.as_ref(), at);
                 point.iter().for_each(|point| self.pass_bytes_on(point));
-                self.forget_points(leftover.vps, |point| point.id == id && point.place == leftover.place);
+                self.forget_points(leftover.server, |point| point.id == id && point.place == leftover.place);
                 if is_in_repository {
                     continue;
                 }
             }
             self.note_abandoned(leftover, *job);
             self.leftovers.insert(leftover.clone(), *job);
-            self.pass_image_on(leftover.vps, &leftover.place);
+            self.pass_image_on(leftover.server, &leftover.place);
         }
     }
 
@@ -251,8 +251,8 @@ impl Compute {
         (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
         self.servers
             .values_mut()
-            .filter(|vps| !plan.follows_defaults && plan.copies_to_destination(vps))
-            .for_each(|vps| vps.history.had_job = true);
+            .filter(|server| !plan.follows_defaults && plan.copies_to_destination(server))
+            .for_each(|server| server.history.had_job = true);
     }
 
     pub(super) fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {

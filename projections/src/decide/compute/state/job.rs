@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, Destination, JobKind, JobOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
-    SkipReason, Source, Step, Subject, Transfer, VpsSpec,
+    SkipReason, Source, Step, Subject, Transfer, ServerSpec,
 };
-use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, RecoveryPointId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, RecoveryPointId, RunId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,7 @@ pub struct Job {
     /// The virtual server that the job works on; `None` if the job creates a pool.
     pub subject: Option<Subject>,
     /// The server's settings when the job started.
-    pub profile: Option<VpsSpec>,
+    pub profile: Option<ServerSpec>,
     /// The server's epoch (its counter of changes of host) during the job. For a move, it applies
     /// from the stop step on.
     pub epoch: Epoch,
@@ -141,16 +141,16 @@ impl Job {
     }
 
     /// The id of the virtual server that the job works on.
-    pub fn vps(&self) -> Option<VpsId> {
+    pub fn server(&self) -> Option<ServerId> {
         self.subject.as_ref().map(|subject| subject.id)
     }
 
     /// The virtual server whose volume or snapshots the job reads.
-    pub fn reads(&self) -> Option<VpsId> {
+    pub fn reads(&self) -> Option<ServerId> {
         if let JobKind::Clone { original: of } | JobKind::Restore { of, .. } = self.work {
             Some(of)
         } else {
-            self.vps()
+            self.server()
         }
     }
 
@@ -189,8 +189,8 @@ impl Job {
     }
 
     /// The server id of the temporary copy that a drill test-boots.
-    pub const fn restore_test_copy_id(&self) -> VpsId {
-        VpsId::new(self.id.get())
+    pub const fn restore_test_copy_id(&self) -> ServerId {
+        ServerId::new(self.id.get())
     }
 
     /// The run of a schedule that started this job, if any.
@@ -307,7 +307,7 @@ pub struct Run {
     /// When the run started.
     pub started_at: Timestamp,
     /// The virtual servers that have yet to be copied.
-    pub waiting: Vec<VpsId>,
+    pub waiting: Vec<ServerId>,
     /// The run's copy jobs, in order. In a large cluster a job may be dropped from the state before
     /// its run is.
     pub jobs: Vec<JobId>,

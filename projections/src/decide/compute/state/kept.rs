@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use log_format::event::{
     CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, JobKind, KeptUser, NetworkFence,
     NetworkPolicy, NetworkServices, PartitionDescribed, PartitionKept, PartitionTollsSet, PartitionUndeleted,
-    RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, VpsKept, VpsNetwork, VpsUndeleted,
+    RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, ServerKept, ServerNetwork, ServerUndeleted,
 };
-use log_format::ids::{Epoch, ImageId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, ImageId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +18,7 @@ use super::owners::{CustomerIdentity, Ownership};
 use super::partition_lists::PartitionLists;
 use super::servers::ServiceFacts;
 use super::customer_limits::{Imposed, Limits};
-use super::{Compute, Vps};
+use super::{Compute, Server};
 use crate::decide::SYSTEM;
 use crate::decide::compute::command::NewRouting;
 
@@ -26,7 +26,8 @@ use crate::decide::compute::command::NewRouting;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct KeptServer {
     /// The server at its deletion.
-    pub vps: Vps,
+    #[serde(rename = "vps")]
+    pub server: Server,
     /// When it was deleted.
     pub deleted_at: Timestamp,
     /// When its data is erased at the latest.
@@ -58,7 +59,7 @@ pub enum CustomerStage {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct KeptNetwork {
-    pub(in crate::decide::compute) network: VpsNetwork,
+    pub(in crate::decide::compute) network: ServerNetwork,
     pub(in crate::decide::compute) services: NetworkServices,
     pub(in crate::decide::compute) policy: NetworkPolicy,
     pub(in crate::decide::compute) routing: NewRouting,
@@ -115,11 +116,11 @@ pub struct KeptCustomer {
     /// How far his removal has come.
     pub stage: CustomerStage,
     /// The servers that he had at his removal and that have yet to come back, and whether each ran.
-    pub servers: BTreeMap<VpsId, bool>,
+    pub servers: BTreeMap<ServerId, bool>,
     /// His partition while he returns.
     pub(in crate::decide::compute) partition: String,
     /// All servers of which he has data, also those that he had deleted before.
-    pub(in crate::decide::compute) owned: BTreeSet<VpsId>,
+    pub(in crate::decide::compute) owned: BTreeSet<ServerId>,
     pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
     pub(in crate::decide::compute) jobs: Vec<KeptJob>,
     pub(in crate::decide::compute) roles: Vec<Role>,
@@ -134,7 +135,7 @@ pub struct KeptCustomer {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Kept {
-    pub(in crate::decide::compute) servers: BTreeMap<VpsId, KeptServer>,
+    pub(in crate::decide::compute) servers: BTreeMap<ServerId, KeptServer>,
     /// The oldest first.
     pub(in crate::decide::compute) customers: Vec<KeptCustomer>,
     #[serde(default)]
@@ -158,22 +159,22 @@ impl KeptCustomer {
 impl Compute {
     /// The deleted servers that can be undeleted.
     pub fn kept_servers(&self) -> impl Iterator<Item = &KeptServer> {
-        self.kept.servers.values().filter(|own| self.vps(own.vps.id).is_none())
+        self.kept.servers.values().filter(|own| self.server(own.server.id).is_none())
     }
 
     /// One of them.
-    pub fn kept_server(&self, id: VpsId) -> Option<&KeptServer> {
-        self.kept.servers.get(&id).filter(|_| self.vps(id).is_none())
+    pub fn kept_server(&self, id: ServerId) -> Option<&KeptServer> {
+        self.kept.servers.get(&id).filter(|_| self.server(id).is_none())
     }
 
     /// Whether a deleted server would come back under its id, since no site is known to run it.
-    pub fn returns_as_itself(&self, id: VpsId) -> bool {
+    pub fn returns_as_itself(&self, id: ServerId) -> bool {
         self.kept_server(id).is_some_and(|kept| !kept.is_of_two_clusters)
     }
 
     /// The snapshot from which a deleted server would come back.
     pub fn point_of_kept(&self, kept: &KeptServer) -> Option<&RecoveryPoint> {
-        let all = || self.points_of(kept.vps.id).iter();
+        let all = || self.points_of(kept.server.id).iter();
         let spare = || all().rfind(|point| point.purpose == SnapshotPurpose::Deleted);
         all().find(|point| point.id == kept.point).or_else(spare)
     }
@@ -184,7 +185,7 @@ impl Compute {
     }
 
     /// The removed customer whose data that of a server is.
-    pub fn removed_owner_of(&self, id: VpsId) -> Option<&KeptCustomer> {
+    pub fn removed_owner_of(&self, id: ServerId) -> Option<&KeptCustomer> {
         self.kept_customers().find(|own| own.stage != CustomerStage::Returning && own.owned.contains(&id))
     }
 
@@ -193,17 +194,17 @@ impl Compute {
         point.purpose == SnapshotPurpose::Deleted
             || (matches!(point.purpose, SnapshotPurpose::Labelled(_))
                 && !self.is_unseen(point)
-                && self.kept_server(point.vps).is_some())
+                && self.kept_server(point.server).is_some())
     }
 
     pub(in crate::decide::compute) fn removal_of(&self, partition: &str) -> Option<&KeptCustomer> {
         self.kept_customers().find(|own| own.stage == CustomerStage::Removing && own.name == partition)
     }
 
-    pub(super) fn apply_vps_kept(&mut self, VpsKept { subject, point, until }: &VpsKept, at: Timestamp) {
-        let (id, Some(vps)) = (subject.id, self.vps(subject.id).cloned()) else { return };
+    pub(super) fn apply_server_kept(&mut self, ServerKept { subject, point, until }: &ServerKept, at: Timestamp) {
+        let (id, Some(server)) = (subject.id, self.server(subject.id).cloned()) else { return };
         let mut kept = KeptServer {
-            vps,
+            server,
             deleted_at: at,
             until: *until,
             point: *point,
@@ -213,7 +214,7 @@ impl Compute {
             service: None,
         };
         if self.has(Feature::WholeUndo) {
-            let addresses = kept.vps.profile.addresses().map(|assigned| assigned.address);
+            let addresses = kept.server.profile.addresses().map(|assigned| assigned.address);
             let held = addresses.filter_map(|address| Some((address, self.holder_of_address(address)?.1)));
             kept.held_since = held.collect();
             kept.service = self.service_facts.get(&id).cloned();
@@ -227,14 +228,14 @@ impl Compute {
         self.service_facts.values().chain(of_deleted).filter_map(|facts| facts.test_calls.key())
     }
 
-    pub(super) fn apply_vps_undeleted(&mut self, VpsUndeleted { subject, epoch }: &VpsUndeleted) {
+    pub(super) fn apply_server_undeleted(&mut self, ServerUndeleted { subject, epoch }: &ServerUndeleted) {
         let id = subject.id;
         self.kept.customers.iter_mut().for_each(|own| _ = own.servers.remove(&id));
-        let Some((kept, vps)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
+        let Some((kept, server)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
         // An attempt that fails has used its epoch up.
-        (kept.vps.epoch, vps.epoch, vps.created_at) = (*epoch, *epoch, kept.vps.created_at);
-        (vps.history.original, vps.history.restored_from) =
-            (kept.vps.history.original, kept.vps.history.restored_from);
+        (kept.server.epoch, server.epoch, server.created_at) = (*epoch, *epoch, kept.server.created_at);
+        (server.history.original, server.history.restored_from) =
+            (kept.server.history.original, kept.server.history.restored_from);
         self.customer_limits.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
         self.service_facts.extend(kept.service.clone().map(|facts| (id, facts)));
         // The owner sees the attacks on an address from this time on.
@@ -246,24 +247,24 @@ impl Compute {
     /// Whether a job brings a deleted server back under its id. A site's takeover looks the same.
     pub(in crate::decide::compute) fn is_undelete(&self, job: &Job) -> bool {
         matches!(job.work, JobKind::Restore { of, .. }
-            if job.vps() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
+            if job.server() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
     }
 
     /// A server that is back is not kept any more.
     pub(super) fn note_undeleted(&mut self, job: &Job) {
-        if let Some(id) = job.vps().filter(|_| self.is_undelete(job)) {
+        if let Some(id) = job.server().filter(|_| self.is_undelete(job)) {
             self.kept.servers.remove(&id);
         }
     }
 
     /// The epoch of a deleted server's last volume; the highest one if it cannot come back.
-    pub(in crate::decide::compute) fn epoch_of_deleted(&self, id: VpsId) -> Epoch {
-        self.kept_server(id).map_or(Epoch::new(u64::MAX), |kept| kept.vps.epoch)
+    pub(in crate::decide::compute) fn epoch_of_deleted(&self, id: ServerId) -> Epoch {
+        self.kept_server(id).map_or(Epoch::new(u64::MAX), |kept| kept.server.epoch)
     }
 
     pub(super) fn apply_partition_kept(&mut self, event: &PartitionKept, at: Timestamp) {
         let name = &event.partition;
-        let network = |network: &VpsNetwork| {
+        let network = |network: &ServerNetwork| {
             let routing = self.routing_of(network);
             let fencing = self.fencing.networks.get(&network.name.to_ascii_lowercase());
             let chosen = fencing.filter(|fencing| fencing.is_chosen && self.has(Feature::WholeUndo));
@@ -279,13 +280,13 @@ impl Compute {
         let jobs = self.plans().filter(|plan| plan.schedule.selection == Selection::Partition(name.clone()));
         let offered = self.offers.iter().filter(|(_, to)| to.contains(&Some(name.clone())));
         let open = self.policies.iter().filter(|(_, policy)| policy.open_to.contains(name));
-        let own = self.servers().filter(|vps| vps.profile.partition == *name);
+        let own = self.servers().filter(|server| server.profile.partition == *name);
         let kept = KeptCustomer {
             name: name.clone(),
             removed_at: at,
             until: event.until,
             stage: CustomerStage::Removing,
-            servers: own.map(|vps| (vps.id, vps.is_on)).collect(),
+            servers: own.map(|server| (server.id, server.is_on)).collect(),
             partition: name.clone(),
             owned: BTreeSet::new(),
             networks: self.networks().filter(|own| own.partition == *name).map(network).collect(),
@@ -357,8 +358,8 @@ impl Compute {
     /// Gives the provider what is left of a partition that goes, so that no later customer of that
     /// name sees it.
     pub(in crate::decide::compute) fn set_data_aside(&mut self, partition: &str) {
-        let copies = self.points().map(|point| (point.vps, &point.profile));
-        let kept = self.kept_servers().map(|kept| (kept.vps.id, &kept.vps.profile));
+        let copies = self.points().map(|point| (point.server, &point.profile));
+        let kept = self.kept_servers().map(|kept| (kept.server.id, &kept.server.profile));
         let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
         let all = copies.chain(kept).chain(abandoned);
         let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.partition == partition).map(|own| own.0));
@@ -370,13 +371,13 @@ impl Compute {
         self.drop_removal(partition);
     }
 
-    fn give_data(&mut self, servers: &BTreeSet<VpsId>, partition: &str) {
-        let is_his = |id: &VpsId| servers.contains(id) && !self.servers.contains_key(id);
+    fn give_data(&mut self, servers: &BTreeSet<ServerId>, partition: &str) {
+        let is_his = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
         let copies = self.points.iter_mut().filter(|(id, _)| is_his(id)).flat_map(|(_, all)| all);
         let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_his(id));
         let abandoned = self.abandoned.values_mut().filter(|(id, _)| is_his(id));
         (copies.map(|point| &mut point.profile))
-            .chain(kept.map(|(_, kept)| &mut kept.vps.profile))
+            .chain(kept.map(|(_, kept)| &mut kept.server.profile))
             .chain(abandoned.map(|(_, spec)| spec))
             .for_each(|spec| partition.clone_into(&mut spec.partition));
     }
@@ -430,7 +431,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn forget_purged_customers(&mut self) {
-        let has_data = |id: &VpsId| self.points.contains_key(id) && !self.servers.contains_key(id);
+        let has_data = |id: &ServerId| self.points.contains_key(id) && !self.servers.contains_key(id);
         self.kept
             .customers
             .retain(|own| own.stage != CustomerStage::Purging || own.owned.iter().any(has_data));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use log_format::event::{BridgeState, EncryptionSet, HostEncryption, NetworkRouting};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +40,8 @@ pub struct Holder {
     /// The host.
     pub host: HostId,
     /// The server there that has the address, or one with forwards at it.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// Tells this stay from earlier ones.
     #[serde(rename = "turn")]
     pub generation: u64,

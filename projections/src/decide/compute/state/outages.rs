@@ -10,13 +10,13 @@ use log_format::event::{
     Alert, ComputeEvent, Condition, Feature, JobKind, JobOutcome, JobStarted, JobStepDone, OutageCause,
     OutageEnded, Output, PhonesBack, ServerOutage, Step, ServerLocation,
 };
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::job::Job;
 use super::usage::{MAX_MONTHS, Month, UsageBook};
-use super::{Compute, Vps};
+use super::{Compute, Server};
 use crate::alert_kinds::AlertKind;
 use crate::decide::compute::failover::faults::OutageReason;
 
@@ -97,12 +97,12 @@ impl Downtime {
 /// The outages of all servers.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Outages {
-    open: BTreeMap<VpsId, OutageRecord>,
+    open: BTreeMap<ServerId, OutageRecord>,
     /// In the order of their end.
     ended: VecDeque<OutageRecord>,
     /// The end of each server's last one.
-    ends: BTreeMap<VpsId, Timestamp>,
-    months: BTreeMap<Month, BTreeMap<(String, VpsId), Downtime>>,
+    ends: BTreeMap<ServerId, Timestamp>,
+    months: BTreeMap<Month, BTreeMap<(String, ServerId), Downtime>>,
 }
 
 impl Outages {
@@ -112,8 +112,8 @@ impl Outages {
     }
 
     /// The outage of a server that lasts.
-    pub fn open_of(&self, vps: VpsId) -> Option<&ServerOutage> {
-        self.open.get(&vps).map(|record| &record.outage)
+    pub fn open_of(&self, server: ServerId) -> Option<&ServerOutage> {
+        self.open.get(&server).map(|record| &record.outage)
     }
 
     /// The outage in which a task has stopped its server.
@@ -122,29 +122,29 @@ impl Outages {
     }
 
     /// The end of a server's last outage.
-    pub fn last_end(&self, vps: VpsId) -> Timestamp {
-        self.ends.get(&vps).copied().unwrap_or_default()
+    pub fn last_end(&self, server: ServerId) -> Timestamp {
+        self.ends.get(&server).copied().unwrap_or_default()
     }
 
     /// Moves the sums of a customer who comes back to his new name, which his bills have too.
     pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
-        let is_his = |(partition, vps): &(String, VpsId), _: &mut Downtime| {
-            usage.payer_for(partition, *vps).is_some_and(|payer| payer.id == id)
+        let is_his = |(partition, server): &(String, ServerId), _: &mut Downtime| {
+            usage.payer_for(partition, *server).is_some_and(|payer| payer.id == id)
         };
         for sums in self.months.values_mut() {
-            for ((_, vps), downtime) in Vec::from_iter(sums.extract_if(.., is_his)) {
-                let sum = sums.entry((name.to_owned(), vps)).or_default();
+            for ((_, server), downtime) in Vec::from_iter(sums.extract_if(.., is_his)) {
+                let sum = sums.entry((name.to_owned(), server)).or_default();
                 *sum = sum.and(downtime);
             }
         }
     }
 
     /// Of a server that is gone for good, only the outages that nobody has planned are of interest.
-    fn forget_planned(&mut self, id: VpsId) {
+    fn forget_planned(&mut self, id: ServerId) {
         self.ended.retain(|record| record.outage.subject.id != id || !record.outage.cause.is_planned());
     }
 
-    fn end(&mut self, id: VpsId, until: Timestamp, usage: &UsageBook) {
+    fn end(&mut self, id: ServerId, until: Timestamp, usage: &UsageBook) {
         let Some(record) = self.open.remove(&id) else { return };
         self.keep(OutageRecord { until: Some(until), ..record }, usage);
     }
@@ -182,26 +182,26 @@ impl Compute {
     }
 
     /// The outages of a server within a month in which a partition had it, with the one that lasts.
-    pub fn downtime(&self, month: Month, (partition, vps): (&str, VpsId), now: Timestamp) -> Downtime {
-        let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(partition.to_owned(), vps)));
+    pub fn downtime(&self, month: Month, (partition, server): (&str, ServerId), now: Timestamp) -> Downtime {
+        let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(partition.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
-        if let Some(open) = self.outages.open_of(vps).filter(|open| open.subject.partition == partition) {
+        if let Some(open) = self.outages.open_of(server).filter(|open| open.subject.partition == partition) {
             sums.add(open, self.usage.part_in(month, open.from, now));
         }
         sums
     }
 
     /// A server has one outage at a time. It keeps the cause that began it.
-    fn begin_outage(&mut self, id: VpsId, cause: OutageCause, from: Timestamp) -> Option<&mut ServerOutage> {
-        let (vps, from) = (self.servers.get(&id)?, from.max(self.outages.last_end(id)));
-        let (subject, host) = (vps.subject(), vps.place.host);
+    fn begin_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp) -> Option<&mut ServerOutage> {
+        let (server, from) = (self.servers.get(&id)?, from.max(self.outages.last_end(id)));
+        let (subject, host) = (server.subject(), server.place.host);
         let outage =
             ServerOutage { subject, host, cause, is_observed: false, from, job: None, lost_since: None };
         let record = OutageRecord { outage, until: None, calls_cut: None, phones: None };
         Some(&mut self.outages.open.entry(id).or_insert(record).outage)
     }
 
-    fn observe_outage(&mut self, id: VpsId, cause: OutageCause, from: Timestamp, job: Option<JobId>) {
+    fn observe_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp, job: Option<JobId>) {
         if let Some(outage) = self.begin_outage(id, cause, from) {
             (outage.is_observed, outage.job) = (true, job.or(outage.job));
         }
@@ -216,11 +216,11 @@ impl Compute {
             ComputeEvent::JobEnded(ended) if ended.ending == JobOutcome::Completed => {
                 _ = self.note_loss(ended.job)
             }
-            ComputeEvent::VpsPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
-            ComputeEvent::VpsObserved(observed)
+            ComputeEvent::ServerPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
+            ComputeEvent::ServerObserved(observed)
                 if matches!(observed.condition, Condition::Running(_))
                     && !self.has(Feature::Observations)
-                    && self.vps(observed.subject.id).is_some_and(|vps| vps.is_on) =>
+                    && self.server(observed.subject.id).is_some_and(|server| server.is_on) =>
             {
                 self.outages.end(observed.subject.id, at, &self.usage);
             }
@@ -248,10 +248,10 @@ impl Compute {
             ComputeEvent::PowerAtSiteSet(set) if set.is_on => {
                 self.outages.end(set.subject.id, at, &self.usage)
             }
-            ComputeEvent::VpsChanged(changed) if changed.before.partition != changed.after.partition => {
-                self.hand_outage_over(changed.vps, &changed.after.partition, at);
+            ComputeEvent::ServerChanged(changed) if changed.before.partition != changed.after.partition => {
+                self.hand_outage_over(changed.server, &changed.after.partition, at);
             }
-            ComputeEvent::VpsRemoved(removed) => {
+            ComputeEvent::ServerRemoved(removed) => {
                 let id = removed.subject.id;
                 self.outages.end(id, at, &self.usage);
                 self.outages.ends.remove(&id);
@@ -259,7 +259,7 @@ impl Compute {
                     self.outages.forget_planned(id);
                 }
             }
-            ComputeEvent::VpsPurged(purged) if self.has(Feature::WholeUndo) => {
+            ComputeEvent::ServerPurged(purged) if self.has(Feature::WholeUndo) => {
                 self.outages.forget_planned(purged.subject.id);
             }
             _ => {}
@@ -267,15 +267,15 @@ impl Compute {
     }
 
     /// The time from a stop on does not count against availability, so it is an outage of its own.
-    fn follow_stop(&mut self, id: VpsId, at: Timestamp) {
-        if self.vps(id).is_some_and(|vps| vps.is_on && self.taken_over_by(id).is_none()) {
+    fn follow_stop(&mut self, id: ServerId, at: Timestamp) {
+        if self.server(id).is_some_and(|server| server.is_on && self.taken_over_by(id).is_none()) {
             self.outages.end(id, at, &self.usage);
             self.observe_outage(id, OutageCause::Stopped, at, None);
         }
     }
 
     /// Each customer has the part of it in which the server was his.
-    fn hand_outage_over(&mut self, id: VpsId, partition: &str, at: Timestamp) {
+    fn hand_outage_over(&mut self, id: ServerId, partition: &str, at: Timestamp) {
         let Some(mut record) = self.outages.open.get(&id).cloned() else { return };
         self.outages.end(id, at, &self.usage);
         (record.outage.from, record.outage.subject.partition) = (at, partition.to_owned());
@@ -285,7 +285,7 @@ impl Compute {
     /// A site restores a source's server under its own id.
     fn follow_takeover_at_site(&mut self, started: &JobStarted, at: Timestamp) -> Option<()> {
         let JobKind::Restore { of, .. } = started.work else { return None };
-        started.subject.as_ref().filter(|own| own.id == of && self.vps(of).is_some_and(|vps| vps.is_on))?;
+        started.subject.as_ref().filter(|own| own.id == of && self.server(of).is_some_and(|server| server.is_on))?;
         let source = self.site(&self.source_server(of)?.site)?;
         let from = source.problem.as_ref().map_or(at, |(since, _)| *since);
         self.observe_outage(of, OutageCause::SiteTakeover, from, Some(started.job));
@@ -294,8 +294,8 @@ impl Compute {
 
     fn follow_step(&mut self, JobStepDone { job, step, output }: &JobStepDone, at: Timestamp) -> Option<()> {
         let job = self.job(*job)?;
-        let (vps, task) = (self.vps(job.vps()?)?, Some(job.id));
-        let (id, runs) = (vps.id, vps.is_on && matches!(vps.condition.0, Condition::Running(_)));
+        let (server, task) = (self.server(job.server()?)?, Some(job.id));
+        let (id, runs) = (server.id, server.is_on && matches!(server.condition.0, Condition::Running(_)));
         if let Output::Arrived(millis) = output {
             let pause = Duration::from_millis((*millis).into());
             if NOTICED_PAUSE <= pause && self.outages.open_of(id).is_none() {
@@ -307,15 +307,15 @@ impl Compute {
             let from = job.done.last().map_or(job.started_at, |before| before.at);
             self.observe_outage(id, OutageCause::Move, from, task);
         } else if *step == Step::Stop && (runs || self.outages.open_of(id).is_some()) {
-            let cause = self.cause_of_stop(job, vps)?;
+            let cause = self.cause_of_stop(job, server)?;
             let took = if let Output::Stopped(stop) = output { stop.took_millis } else { 0 };
             self.observe_outage(id, cause, at.before(Duration::from_millis(took)), task);
         }
         Some(())
     }
 
-    fn cause_of_stop(&self, job: &Job, vps: &Vps) -> Option<OutageCause> {
-        let fault = self.outage_of(vps).map(|(outage, _)| cause_of(outage));
+    fn cause_of_stop(&self, job: &Job, server: &Server) -> Option<OutageCause> {
+        let fault = self.outage_of(server).map(|(outage, _)| cause_of(outage));
         if matches!(job.work, JobKind::Takeover { .. }) {
             Some(fault.unwrap_or(OutageCause::Takeover))
         } else if matches!(job.work, JobKind::Rollback { .. }) {
@@ -330,7 +330,7 @@ impl Compute {
     /// A failback brings all writes along.
     fn note_loss(&mut self, job: JobId) -> Option<()> {
         let job = self.job(job).filter(|job| job.result_of(Step::LastFetch).is_none())?;
-        let (id, point, task) = (job.vps()?, job.source_point()?, job.id);
+        let (id, point, task) = (job.server()?, job.source_point()?, job.id);
         let taken_at = self.points_of(job.reads()?).iter().find(|own| own.id == point)?.taken_at;
         let open = self.outages.open.get_mut(&id).filter(|open| open.outage.job == Some(task))?;
         open.outage.lost_since = Some(taken_at);
@@ -350,23 +350,23 @@ impl Compute {
 
     /// Follows a change of what is known of a host.
     pub(super) fn follow_host(&mut self, host: HostId, at: Timestamp) {
-        for id in Vec::from_iter(self.servers().filter(|vps| vps.place.host == host).map(|vps| vps.id)) {
+        for id in Vec::from_iter(self.servers().filter(|server| server.place.host == host).map(|server| server.id)) {
             self.follow_fault(id, None, at);
         }
     }
 
     /// `served_until` is when the server last answered, although its host had a fault.
-    fn follow_fault(&mut self, id: VpsId, served_until: Option<Timestamp>, at: Timestamp) -> Option<()> {
-        let vps = self.vps(id).filter(|vps| vps.is_on && matches!(vps.condition.0, Condition::Running(_)))?;
+    fn follow_fault(&mut self, id: ServerId, served_until: Option<Timestamp>, at: Timestamp) -> Option<()> {
+        let server = self.server(id).filter(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))?;
         let is_of_host = self.outages.open_of(id).is_some_and(|open| {
             open.job.is_none() && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
         });
-        match self.outage_of(vps).filter(|(outage, _)| *outage != OutageReason::Pool) {
+        match self.outage_of(server).filter(|(outage, _)| *outage != OutageReason::Pool) {
             Some((outage, since)) => {
-                let has_lapsed = self.is_leased(vps)
-                    && self.has_lease(vps)
-                    && !self.is_kept_by_gateway(vps)
-                    && self.leases_of(vps.place.host).long_lease().is_zero();
+                let has_lapsed = self.is_leased(server)
+                    && self.has_lease(server)
+                    && !self.is_kept_by_gateway(server)
+                    && self.leases_of(server.place.host).long_lease().is_zero();
                 let is_known = outage == OutageReason::Uplink || has_lapsed || self.unanswered_since(id).is_some();
                 self.begin_outage(id, cause_of(outage), served_until.unwrap_or(since))?.is_observed |=
                     is_known;
@@ -385,7 +385,7 @@ impl Compute {
     /// An alert of a server's host shows an outage while it lasts.
     pub(super) fn follow_alert(&mut self, alert: &Alert) -> Option<()> {
         let cause = AlertKind::of(alert)?.outage().filter(|_| self.has(Feature::Observations))?;
-        let id = self.vps(alert.servers.first()?.id).filter(|vps| vps.is_on)?.id;
+        let id = self.server(alert.servers.first()?.id).filter(|server| server.is_on)?.id;
         self.observe_outage(id, cause, alert.since, None);
         Some(())
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{AccountEvent, CallRetention, ComputeEvent, Event, Feature, PartitionUndeleted};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,7 @@ pub(super) struct CustomerIdentity {
 pub(super) struct Ownership {
     /// A server without an entry has had one owner, whose name its folder of calls has.
     #[serde(rename = "tenures")]
-    periods: BTreeMap<VpsId, Vec<OwnershipPeriod>>,
+    periods: BTreeMap<ServerId, Vec<OwnershipPeriod>>,
     /// By the present name.
     former_names: BTreeMap<String, Vec<FormerName>>,
 }
@@ -71,7 +71,7 @@ pub(super) struct Ownership {
 #[derive(Debug, Clone, Copy)]
 pub struct FormerCalls<'a> {
     /// The server.
-    pub vps: VpsId,
+    pub server: ServerId,
     /// Its name when it was given away.
     pub name: &'a str,
     /// The partition that has kept the calls.
@@ -88,10 +88,10 @@ impl Compute {
 
     /// The calls that have stayed with the former owners of servers.
     pub fn former_calls(&self) -> impl Iterator<Item = FormerCalls<'_>> {
-        self.kept.owners.periods.iter().flat_map(|(vps, periods)| {
+        self.kept.owners.periods.iter().flat_map(|(server, periods)| {
             periods.iter().filter_map(|period| match (&period.tenant, &period.ended) {
                 (Tenant::Partition(partition), Some((_, name))) => {
-                    Some(FormerCalls { vps: *vps, name, partition })
+                    Some(FormerCalls { server: *server, name, partition })
                 }
                 (Tenant::Partition(_), None) | (Tenant::Removed(_), _) => None,
             })
@@ -99,14 +99,14 @@ impl Compute {
     }
 
     /// Whether a server was ever deleted or given away, so that any host may have calls of it.
-    pub fn has_changed_hands(&self, vps: VpsId) -> bool {
-        self.kept.owners.periods.contains_key(&vps)
+    pub fn has_changed_hands(&self, server: ServerId) -> bool {
+        self.kept.owners.periods.contains_key(&server)
     }
 
     /// What the hosts call the folder with a partition's calls of a server; `None`: it has none.
-    pub fn call_folder(&self, vps: VpsId, partition: &str) -> Option<&str> {
-        let Some(periods) = self.kept.owners.periods.get(&vps) else {
-            let owner = self.vps(vps)?.profile.partition.as_str();
+    pub fn call_folder(&self, server: ServerId, partition: &str) -> Option<&str> {
+        let Some(periods) = self.kept.owners.periods.get(&server) else {
+            let owner = self.server(server)?.profile.partition.as_str();
             return (owner == partition).then_some(owner);
         };
         let is_his =
@@ -115,9 +115,9 @@ impl Compute {
     }
 
     /// How long the calls in a folder are kept; `None`: nobody can get them any more.
-    pub fn retention_in_folder(&self, vps: VpsId, folder: &str) -> Option<CallRetention> {
-        let Some(periods) = self.kept.owners.periods.get(&vps) else {
-            return self.call_folder(vps, folder).map(|partition| self.call_retention(Some(partition)));
+    pub fn retention_in_folder(&self, server: ServerId, folder: &str) -> Option<CallRetention> {
+        let Some(periods) = self.kept.owners.periods.get(&server) else {
+            return self.call_folder(server, folder).map(|partition| self.call_retention(Some(partition)));
         };
         match &periods.iter().find(|period| period.folder == folder)?.tenant {
             Tenant::Partition(partition) => Some(self.call_retention(Some(partition))),
@@ -151,15 +151,15 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change an owner")]
     fn follow_owners_of_servers(&mut self, event: &ComputeEvent, accounts: &mut Accounts, at: Timestamp) {
         match event {
-            ComputeEvent::VpsKept(kept) => self.note_first_owner(kept.subject.id, &kept.subject.partition),
-            ComputeEvent::VpsAdded(added) if self.has_changed_hands(added.vps) => {
-                self.pass_calls_on(added.vps, &added.profile.name, &added.profile.partition, at);
+            ComputeEvent::ServerKept(kept) => self.note_first_owner(kept.subject.id, &kept.subject.partition),
+            ComputeEvent::ServerAdded(added) if self.has_changed_hands(added.server) => {
+                self.pass_calls_on(added.server, &added.profile.name, &added.profile.partition, at);
             }
-            ComputeEvent::VpsChanged(changed) if changed.before.partition != changed.after.partition => {
-                self.note_first_owner(changed.vps, &changed.before.partition);
-                self.pass_calls_on(changed.vps, &changed.before.name, &changed.after.partition, at);
+            ComputeEvent::ServerChanged(changed) if changed.before.partition != changed.after.partition => {
+                self.note_first_owner(changed.server, &changed.before.partition);
+                self.pass_calls_on(changed.server, &changed.before.name, &changed.after.partition, at);
             }
-            ComputeEvent::VpsRemoved(_) | ComputeEvent::VpsPurged(_) | ComputeEvent::PartitionPurged(_) => {
+            ComputeEvent::ServerRemoved(_) | ComputeEvent::ServerPurged(_) | ComputeEvent::PartitionPurged(_) => {
                 self.forget_old_periods(at);
             }
             ComputeEvent::PartitionKept(kept) => {
@@ -175,17 +175,17 @@ impl Compute {
         }
     }
 
-    fn note_first_owner(&mut self, vps: VpsId, partition: &str) {
+    fn note_first_owner(&mut self, server: ServerId, partition: &str) {
         let tenant = Tenant::Partition(partition.to_owned());
         let first = OwnershipPeriod { tenant, folder: partition.to_owned(), ended: None };
-        self.kept.owners.periods.entry(vps).or_insert_with(|| vec![first]);
+        self.kept.owners.periods.entry(server).or_insert_with(|| vec![first]);
     }
 
     /// An owner who has had the server before goes on with his folder. A new folder has the time in
     /// its name, since a host that was away may still have that of an earlier customer of this name.
-    fn pass_calls_on(&mut self, vps: VpsId, name: &str, partition: &str, at: Timestamp) {
+    fn pass_calls_on(&mut self, server: ServerId, name: &str, partition: &str, at: Timestamp) {
         let tenant = Tenant::Partition(partition.to_owned());
-        let periods = self.kept.owners.periods.entry(vps).or_default();
+        let periods = self.kept.owners.periods.entry(server).or_default();
         let earlier = periods.extract_if(.., |period| period.tenant == tenant).next();
         let folder = earlier.map_or_else(|| format!("{partition}~{}", at.nanos()), |period| period.folder);
         for period in periods.iter_mut() {
@@ -201,8 +201,8 @@ impl Compute {
             self.kept_customers()
                 .any(|kept| kept.removed_at == removed_at && kept.stage == CustomerStage::Removed)
         };
-        all.retain(|vps, periods| {
-            let has_server = self.servers.contains_key(vps) || self.kept.servers.contains_key(vps);
+        all.retain(|server, periods| {
+            let has_server = self.servers.contains_key(server) || self.kept.servers.contains_key(server);
             periods.retain(|period| match (&period.tenant, &period.ended) {
                 (Tenant::Removed(removed_at), _) => can_return(*removed_at),
                 (Tenant::Partition(_), Some((ended_at, _))) => now.since(*ended_at) < CALLS_EXPIRE_WITHIN,

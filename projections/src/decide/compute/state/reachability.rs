@@ -2,11 +2,11 @@
 
 use log_format::event::{
     CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, OutsideAddress,
-    RecoveryPoint, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, VpsOption, VpsSpec,
+    RecoveryPoint, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, ServerOption, ServerSpec,
 };
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 
-use super::{Compute, Vps};
+use super::{Compute, Server};
 use crate::alert_kinds::AlertKind;
 
 /// What a source says of its server is not this cluster's to change, nor its word.
@@ -14,7 +14,7 @@ const fn is_of_source(point: &RecoveryPoint) -> bool {
     matches!(point.purpose, SnapshotPurpose::FromSite(_))
 }
 
-impl Vps {
+impl Server {
     /// Its forwards.
     pub fn forwards(&self) -> Option<&Forwards> {
         self.profile.reachability().forwards.as_ref()
@@ -23,10 +23,10 @@ impl Vps {
 
 impl Compute {
     /// The settings in which this cluster has last granted a server forwards and names.
-    pub(in crate::decide::compute) fn last_granted(&self, id: VpsId) -> Option<&VpsSpec> {
+    pub(in crate::decide::compute) fn last_granted(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own =
             |point: &&RecoveryPoint| !is_of_source(point) && self.facts(point).is_some_and(|own| !own.is_found);
-        let known = self.vps(id).or_else(|| Some(&self.kept.servers.get(&id)?.vps)).map(|vps| &vps.profile);
+        let known = self.server(id).or_else(|| Some(&self.kept.servers.get(&id)?.server)).map(|server| &server.profile);
         (known.or_else(|| self.points_of(id).iter().rfind(is_own).map(|point| &point.profile)))
             .or_else(|| self.customer_limits.remembered.get(&id))
     }
@@ -37,9 +37,9 @@ impl Compute {
     pub(in crate::decide::compute) fn leave_reachability_out(&self, event: &mut Event) {
         let Event::Compute(event) = event else { return };
         match &mut **event {
-            ComputeEvent::VpsAdded(added) => added.profile.drop_reachability(),
-            ComputeEvent::VpsChanged(changed) => {
-                [&mut changed.before, &mut changed.after].into_iter().for_each(VpsSpec::drop_reachability);
+            ComputeEvent::ServerAdded(added) => added.profile.drop_reachability(),
+            ComputeEvent::ServerChanged(changed) => {
+                [&mut changed.before, &mut changed.after].into_iter().for_each(ServerSpec::drop_reachability);
             }
             ComputeEvent::RecoveryPointKept(kept) if self.shown_by(&kept.point).is_some() => {
                 kept.point.profile.drop_reachability();
@@ -49,14 +49,14 @@ impl Compute {
     }
 
     fn shown_by(&self, point: &RecoveryPoint) -> Option<&Reachability> {
-        self.vps(point.vps).filter(|_| !is_of_source(point)).map(|vps| vps.profile.reachability())
+        self.server(point.server).filter(|_| !is_of_source(point)).map(|server| server.profile.reachability())
     }
 
     /// A new snapshot, with the forwards and names that its server has.
     pub(in crate::decide::compute) fn with_reachability(&self, point: &RecoveryPoint) -> RecoveryPoint {
         let mut point = point.clone();
         if let Some(own) = self.shown_by(&point) {
-            point.profile.set(VpsOption::Reachability(own.clone()));
+            point.profile.set(ServerOption::Reachability(own.clone()));
         }
         point
     }
@@ -64,13 +64,13 @@ impl Compute {
     /// Changes them for a server and its copies, so that a restore brings what was last granted.
     pub(in crate::decide::compute) fn change_reachability(
         &mut self,
-        id: VpsId,
+        id: ServerId,
         change: impl FnOnce(&mut Reachability),
     ) {
-        let running = self.servers.get_mut(&id).map(|vps| &mut vps.profile);
+        let running = self.servers.get_mut(&id).map(|server| &mut server.profile);
         let Some(spec) = running.or_else(|| self.customer_limits.remembered.get_mut(&id)) else { return };
         spec.change_reachability(change);
-        let option = VpsOption::Reachability(spec.reachability().clone());
+        let option = ServerOption::Reachability(spec.reachability().clone());
         let copies = self.points.get_mut(&id).into_iter().flatten().filter(|point| !is_of_source(point));
         copies.for_each(|point| point.profile.set(option.clone()));
     }
@@ -80,7 +80,7 @@ impl Compute {
         let gone = self.points.iter_mut().filter(|(id, _)| !self.servers.contains_key(id));
         let copies = gone.flat_map(|(_, all)| all).filter(|point| !is_of_source(point));
         (copies.map(|point| &mut point.profile))
-            .chain(self.kept.servers.values_mut().map(|kept| &mut kept.vps.profile))
+            .chain(self.kept.servers.values_mut().map(|kept| &mut kept.server.profile))
             .chain(self.customer_limits.remembered.values_mut())
             .filter(|spec| !spec.reachability().is_empty())
             .for_each(|spec| spec.change_reachability(&withdraw));
@@ -100,14 +100,14 @@ impl Compute {
             self.withdraw_from_deleted(|own| {
                 own.retain_forwards(|address, other| (address, other) != (*at, forward))
             });
-        } else if let Some(vps) = self.servers.get_mut(&subject.id) {
-            vps.lost.retain_forwards(|_, lost| {
+        } else if let Some(server) = self.servers.get_mut(&subject.id) {
+            server.lost.retain_forwards(|_, lost| {
                 lost.protocol != forward.protocol || !lost.to_ports().overlaps(forward.to_ports())
             });
         }
         // A container is told its outside address, and the host confirms the change.
-        if self.vps(subject.id).is_some_and(|vps| vps.is_on) {
-            self.change_desired_state(subject.id, |vps| vps.is_outdated = true);
+        if self.server(subject.id).is_some_and(|server| server.is_on) {
+            self.change_desired_state(subject.id, |server| server.is_outdated = true);
         }
     }
 
@@ -116,9 +116,9 @@ impl Compute {
         &mut self,
         is_meant: impl Fn(&Forwards) -> bool,
         change: impl Fn(&mut Forwards),
-    ) -> Vec<VpsId> {
-        let meant = self.servers().filter(|vps| vps.forwards().is_some_and(&is_meant));
-        let meant = Vec::from_iter(meant.map(|vps| vps.id));
+    ) -> Vec<ServerId> {
+        let meant = self.servers().filter(|server| server.forwards().is_some_and(&is_meant));
+        let meant = Vec::from_iter(meant.map(|server| server.id));
         for id in &meant {
             self.change_reachability(*id, |own| own.forwards.iter_mut().for_each(&change));
         }
@@ -142,11 +142,11 @@ impl Compute {
             withdraw(own);
             own.names.extend((*change == CertificateChange::Add).then(|| name.clone()));
         });
-        self.servers.entry(id).and_modify(|vps| withdraw(&mut vps.lost));
+        self.servers.entry(id).and_modify(|server| withdraw(&mut server.lost));
     }
 
     pub(super) fn apply_lost(&mut self, ReachabilityLost { subject, lost }: &ReachabilityLost) {
-        let Some(own) = self.servers.get_mut(&subject.id).map(|vps| &mut vps.lost) else { return };
+        let Some(own) = self.servers.get_mut(&subject.id).map(|server| &mut server.lost) else { return };
         own.forwards = lost.forwards.clone().or(own.forwards.take());
         own.names.retain(|name| !lost.names.contains(name));
         own.names.splice(..0, lost.names.iter().cloned());
@@ -155,13 +155,13 @@ impl Compute {
 
     /// A person gives up what the alert with this id names.
     pub(super) fn give_up_lost(&mut self, kind: AlertKind, alert: &str) {
-        let is_meant = |vps: &&mut Vps| {
-            !vps.lost.is_empty()
-                && kind.id(SubjectKind::Server, HostId::default(), &vps.id.to_string()) == alert
+        let is_meant = |server: &&mut Server| {
+            !server.lost.is_empty()
+                && kind.id(SubjectKind::Server, HostId::default(), &server.id.to_string()) == alert
         };
         match self.servers.values_mut().find(is_meant) {
-            Some(vps) if kind == AlertKind::ForwardsLost => vps.lost.forwards = None,
-            Some(vps) => vps.lost.names.clear(),
+            Some(server) if kind == AlertKind::ForwardsLost => server.lost.forwards = None,
+            Some(server) => server.lost.names.clear(),
             None => {}
         }
     }

@@ -7,12 +7,12 @@ use log_format::event::{
     Destination, Feature, Leftover, LeftoverKind, RecoveryPoint, PoolRef, RoundClaimed, RoutinesAdvanced,
     RoutinesBegun, RunClaimed, SnapshotPurpose, SpentPointsRemoved,
 };
-use log_format::ids::{CommandId, Epoch, HostId, RecoveryPointId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, HostId, RecoveryPointId, RunId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Compute, Vps};
+use super::{Compute, Server};
 
 /// How many base snapshots for incremental copies a source host keeps per target. The second is
 /// used if the newest is lost.
@@ -46,7 +46,7 @@ pub struct Routine {
 pub(in crate::decide::compute) struct Routines {
     /// When the last round began, on the leader's clock.
     pub(in crate::decide::compute) round_at: Timestamp,
-    pub(in crate::decide::compute) open: BTreeMap<VpsId, Routine>,
+    pub(in crate::decide::compute) open: BTreeMap<ServerId, Routine>,
     /// The leftovers that are snapshots which such copies have displaced.
     pub(in crate::decide::compute) spent: BTreeSet<Leftover>,
 }
@@ -65,10 +65,10 @@ impl Compute {
     /// The newest recovery point of a server that this job has made.
     pub(in crate::decide::compute) fn newest_replica<'a>(
         &'a self,
-        vps: &'a Vps,
+        server: &'a Server,
         job: &str,
     ) -> Option<&'a RecoveryPoint> {
-        self.replicas(vps).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(own) if own == job))
+        self.replicas(server).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(own) if own == job))
     }
 
     /// Whether a leftover is a snapshot that a routine copy has displaced.
@@ -77,16 +77,16 @@ impl Compute {
     }
 
     /// The first spent snapshot of each server on a host.
-    pub(in crate::decide::compute) fn first_spent(&self, host: HostId) -> BTreeMap<VpsId, &Leftover> {
+    pub(in crate::decide::compute) fn first_spent(&self, host: HostId) -> BTreeMap<ServerId, &Leftover> {
         let own = self.routines.spent.iter().rev().filter(|spent| spent.place.host == host);
-        own.map(|spent| (spent.vps, spent)).collect()
+        own.map(|spent| (spent.server, spent)).collect()
     }
 
     pub(super) fn apply_round_claimed(&mut self, round: &RoundClaimed, command: CommandId, at: Timestamp) {
         self.routines.round_at = round.at;
-        let mut by_job = BTreeMap::<String, Vec<VpsId>>::new();
+        let mut by_job = BTreeMap::<String, Vec<ServerId>>::new();
         for id in &round.servers {
-            if let Some(job) = self.vps(*id).and_then(|vps| vps.safety.copy_job()) {
+            if let Some(job) = self.server(*id).and_then(|server| server.safety.copy_job()) {
                 by_job.entry(job.clone()).or_default().push(*id);
             }
         }
@@ -102,18 +102,18 @@ impl Compute {
     }
 
     pub(super) fn apply_routines_begun(&mut self, begun: &RoutinesBegun) {
-        let routine = |id: &VpsId| {
-            let vps = self.vps(*id)?;
-            let job = vps.safety.copy_job()?;
-            let (run, base) = (self.plan(job)?.runs.back()?.id, self.newest_replica(vps, job)?);
+        let routine = |id: &ServerId| {
+            let server = self.server(*id)?;
+            let job = server.safety.copy_job()?;
+            let (run, base) = (self.plan(job)?.runs.back()?.id, self.newest_replica(server, job)?);
             let routine = Routine {
                 job: job.clone(),
                 run,
                 point: RecoveryPointId::new(derived(run, &id.get())),
                 base: base.id,
-                from: vps.place.clone(),
+                from: server.place.clone(),
                 to: base.place.clone(),
-                epoch: vps.epoch,
+                epoch: server.epoch,
                 at: begun.at,
                 has_changed: false,
             };
@@ -145,7 +145,7 @@ impl Compute {
 
     /// The point of a server that has not changed holds all that other jobs have copied since. It
     /// comes after their points, or the server would seem to lose what was written since those.
-    fn make_newest_replica(&mut self, id: VpsId, routine: &Routine) {
+    fn make_newest_replica(&mut self, id: ServerId, routine: &Routine) {
         if !self.has(Feature::JobsOnlyAdd) {
             return;
         }
@@ -160,7 +160,7 @@ impl Compute {
         }
     }
 
-    fn complete_routine(&mut self, id: VpsId, bytes: u32, at: Timestamp) -> Option<Routine> {
+    fn complete_routine(&mut self, id: ServerId, bytes: u32, at: Timestamp) -> Option<Routine> {
         let routine = self.routines.open.remove(&id)?;
         let plan = self.plans.get_mut(&routine.job)?;
         plan.failing.remove(&id);
@@ -173,12 +173,12 @@ impl Compute {
         Some(routine)
     }
 
-    fn keep_routine_copy(&mut self, id: VpsId, routine: &Routine, at: Timestamp) {
-        let (Some(vps), Some(plan)) = (self.vps(id), self.plan(&routine.job)) else { return };
+    fn keep_routine_copy(&mut self, id: ServerId, routine: &Routine, at: Timestamp) {
+        let (Some(server), Some(plan)) = (self.server(id), self.plan(&routine.job)) else { return };
         let Destination::AnyHost(keep) = plan.schedule.destination else { return };
         let purpose = SnapshotPurpose::Replica(routine.job.clone());
-        let (place, profile) = (routine.to.clone(), vps.profile.clone());
-        let point = RecoveryPoint { vps: id, id: routine.point, place, purpose, taken_at: routine.at, profile };
+        let (place, profile) = (routine.to.clone(), server.profile.clone());
+        let point = RecoveryPoint { server: id, id: routine.point, place, purpose, taken_at: routine.at, profile };
         let base = RecoveryPoint {
             place: routine.from.clone(),
             purpose: SnapshotPurpose::Base(routine.to.clone()),
@@ -193,7 +193,7 @@ impl Compute {
             for spent in Vec::from_iter(older.filter(|peer| !is_read(peer)).map(|peer| peer.id)) {
                 self.forget_points(id, |peer| peer.id == spent && peer.place == point.place);
                 let leftover =
-                    Leftover { place: point.place.clone(), vps: id, remains: LeftoverKind::Snapshot(spent) };
+                    Leftover { place: point.place.clone(), server: id, remains: LeftoverKind::Snapshot(spent) };
                 self.leftovers.insert(leftover.clone(), None);
                 self.routines.spent.insert(leftover);
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, SettingsAtSource, Site, SourceState};
-use log_format::ids::{Epoch, PairingId, RecoveryPointId, VpsId};
+use log_format::ids::{Epoch, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -66,11 +66,11 @@ pub struct ServerAtSite {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Sites {
     pub(in crate::decide::compute) by_name: BTreeMap<String, SiteState>,
-    pub(in crate::decide::compute) servers: BTreeMap<VpsId, SourceServer>,
-    pub(in crate::decide::compute) away: BTreeMap<VpsId, ServerAtSite>,
+    pub(in crate::decide::compute) servers: BTreeMap<ServerId, SourceServer>,
+    pub(in crate::decide::compute) away: BTreeMap<ServerId, ServerAtSite>,
     #[serde(rename = "told")]
-    pub(in crate::decide::compute) reported: BTreeMap<VpsId, ReportedState>,
+    pub(in crate::decide::compute) reported: BTreeMap<ServerId, ReportedState>,
     /// The servers that each target may have a copy of, deleted ones too, in the order of their
     /// first copy. They outlast the end of a pairing, since it may be made again.
-    pub(in crate::decide::compute) sent: BTreeMap<PairingId, Vec<VpsId>>,
+    pub(in crate::decide::compute) sent: BTreeMap<PairingId, Vec<ServerId>>,
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chrono::NaiveDate;
 use log_format::event::{LOST_HOST, ServerUsage, Subject, UsageRecorded};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -73,7 +73,7 @@ pub struct CustomerUsage {
     /// Whether the partition was removed.
     pub is_removed: bool,
     /// The servers that it has had, each with the last month in which it is known to have had it.
-    servers: BTreeMap<VpsId, Month>,
+    servers: BTreeMap<ServerId, Month>,
     /// The name under which he has last come back. It gets the rows that have this entry's name.
     #[serde(default)]
     returned_as: Option<String>,
@@ -82,7 +82,7 @@ pub struct CustomerUsage {
 /// The recorded usage, by month, partition and server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct UsageBook {
-    months: BTreeMap<Month, BTreeMap<(String, VpsId), ServerUsage>>,
+    months: BTreeMap<Month, BTreeMap<(String, ServerId), ServerUsage>>,
     hosts: BTreeMap<HostId, Progress>,
     /// The first month for which some host has a day left to record.
     first_unrecorded: Month,
@@ -125,9 +125,9 @@ impl UsageBook {
         self.payer_for(&row.partition, row.id)
     }
 
-    pub(super) fn payer_for(&self, partition: &str, vps: VpsId) -> Option<&CustomerUsage> {
+    pub(super) fn payer_for(&self, partition: &str, server: ServerId) -> Option<&CustomerUsage> {
         let named = self.customers.get(partition)?;
-        named.iter().rfind(|customer| customer.servers.contains_key(&vps)).or(named.last())
+        named.iter().rfind(|customer| customer.servers.contains_key(&server)).or(named.last())
     }
 
     /// Makes a partition that was just added the customer with this id, who was removed.
@@ -136,7 +136,7 @@ impl UsageBook {
         for earlier in self.customers.values_mut().flatten().filter(|customer| customer.id == id) {
             earlier.returned_as = Some(partition.to_owned());
             // A host may record his last day in the next month.
-            servers.extend(earlier.servers.keys().map(|vps| (*vps, Month::at(at).next())));
+            servers.extend(earlier.servers.keys().map(|server| (*server, Month::at(at).next())));
         }
         if let Some(added) = self.customers.get_mut(partition).and_then(|named| named.last_mut()) {
             added.id = id;
@@ -167,9 +167,9 @@ impl UsageBook {
             .for_each(|customer| customer.is_removed = true);
     }
 
-    pub(in crate::decide::compute) fn note_server(&mut self, partition: &str, vps: VpsId, at: Timestamp) {
+    pub(in crate::decide::compute) fn note_server(&mut self, partition: &str, server: ServerId, at: Timestamp) {
         if let Some(customer) = self.customers.get_mut(partition).and_then(|named| named.last_mut()) {
-            customer.servers.insert(vps, Month::at(at));
+            customer.servers.insert(server, Month::at(at));
         }
     }
 
@@ -273,7 +273,7 @@ impl UsageBook {
     }
 }
 
-fn add(rows: &mut BTreeMap<(String, VpsId), ServerUsage>, row: ServerUsage) {
+fn add(rows: &mut BTreeMap<(String, ServerId), ServerUsage>, row: ServerUsage) {
     let key = (row.subject.partition.clone(), row.subject.id);
     let sum = match rows.remove(&key) {
         Some(held) if row.until < held.until => ServerUsage { usage: held.usage.and(row.usage), ..held },

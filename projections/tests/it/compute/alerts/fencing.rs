@@ -83,7 +83,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
         assert_eq!(outcomes(&fixture, &alert), [FailoverOutcome::StaysPluggedIn], "{kind:?}");
         assert_eq!(alert.error, "pbx answers and runs on");
         assert!(!alert.text.contains("self-fenced") && !alert.remedy.contains("takeover"), "{alert:?}");
-        assert_eq!(off_network(fixture.cluster.state(), fixture.cluster.vps("pbx"), None), None);
+        assert_eq!(off_network(fixture.cluster.state(), fixture.cluster.server("pbx"), None), None);
 
         ask(&mut fixture, false);
         let alert = fixture.listed(kind).unwrap();

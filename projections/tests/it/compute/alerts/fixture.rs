@@ -151,7 +151,7 @@ pub(super) const fn filled(percent: u64) -> Option<LimitUsage> {
 }
 
 /// The facts about a server at which everything works.
-pub(super) fn serving(id: VpsId) -> ServerFacts {
+pub(super) fn serving(id: ServerId) -> ServerFacts {
     let outcomes = Outcomes {
         responses: Outcome::Works,
         registrations: Outcome::Works,

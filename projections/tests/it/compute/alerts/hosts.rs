@@ -47,7 +47,7 @@ pub(super) const ROWS: &[Row] = &[
         AlertKind::ForwardsLost,
         |fixture| fixture.cluster.restore_after_a_neighbour_took_the_port(),
         |fixture| {
-            let command = RoutingCommand::MoveForwards(fixture.cluster.vps("pbx").id, None);
+            let command = RoutingCommand::MoveForwards(fixture.cluster.server("pbx").id, None);
             fixture.cluster.grant(ComputeCommand::Routing(command));
         },
     ),
@@ -147,18 +147,18 @@ fn fail_a_hook(fixture: &mut Fixture) {
 fn split_a_network(fixture: &mut Fixture) {
     fixture.cluster.see(&[BridgeState::Missing; 3]);
     fixture.cluster.grant(routing::span("lan", false));
-    fixture.cluster.create(NewVps { host: Some(TWO), ..new("db") });
+    fixture.cluster.create(NewServer { host: Some(TWO), ..new("db") });
 }
 
 fn lose_an_uncopied_server(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
-    fixture.cluster.create(NewVps { host: Some(ONE), ..new("uncopied") });
+    fixture.cluster.create(NewServer { host: Some(ONE), ..new("uncopied") });
     fixture.cluster.lose(ONE);
 }
 
 /// No command removes a host that has servers. A forced new cluster writes this event itself.
 fn force_a_host_out(fixture: &mut Fixture) {
-    fixture.cluster.create(NewVps { host: Some(THREE), ..new("far") });
+    fixture.cluster.create(NewServer { host: Some(THREE), ..new("far") });
     fixture.cluster.replicate();
     let world = &mut fixture.cluster.world;
     let command = world.command(1, 0, CommandBody::RemoveHost { host: THREE });
@@ -172,8 +172,8 @@ fn force_a_host_out(fixture: &mut Fixture) {
 }
 
 fn take_over_by_force(fixture: &mut Fixture) {
-    let (vps, reason) = (fixture.cluster.vps("far").id, "test".to_owned());
-    fixture.cluster.complete(ComputeCommand::Takeover { vps, to: TWO, point: None, is_forced: true, reason });
+    let (server, reason) = (fixture.cluster.server("far").id, "test".to_owned());
+    fixture.cluster.complete(ComputeCommand::Takeover { server, to: TWO, point: None, is_forced: true, reason });
 }
 
 fn fail_a_drain(fixture: &mut Fixture) {

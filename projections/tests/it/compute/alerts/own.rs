@@ -106,7 +106,7 @@ fn see_flaw(fixture: &mut Fixture, flaw: PoolFlaw) {
 }
 
 fn see_damage(fixture: &mut Fixture) {
-    let file = DamagedFile { vps: fixture.cluster.pbx, path: "/var/spool/a\nb.wav".to_owned(), is_copy: false };
+    let file = DamagedFile { server: fixture.cluster.pbx, path: "/var/spool/a\nb.wav".to_owned(), is_copy: false };
     see_flaw(fixture, PoolFlaw::Damaged(vec![file]));
 }
 
@@ -135,14 +135,14 @@ fn keep_ending(fixture: &mut Fixture) {
 }
 
 fn nearly_fill_a_sized_disk(fixture: &mut Fixture) {
-    fixture.cluster.grant(set_option(fixture.cluster.pbx, VpsOption::Disk(1 << 30)));
+    fixture.cluster.grant(set_option(fixture.cluster.pbx, ServerOption::Disk(1 << 30)));
     fixture.server().gauges.disk = filled(90);
 }
 
 /// A customer's server falls silent again and again. Each beginning and each end is a mail.
 fn use_up_a_rate_limit(fixture: &mut Fixture) {
     fixture.cluster.add_partition("acme");
-    *fixture.server() = serving(fixture.cluster.create(NewVps { host: Some(ONE), ..new_in("acme", "a") }));
+    *fixture.server() = serving(fixture.cluster.create(NewServer { host: Some(ONE), ..new_in("acme", "a") }));
     let conditions = [ServerCondition::Silent, ServerCondition::Running].into_iter().cycle();
     for condition in conditions.take(ALERT_MAILS_PER_CUSTOMER) {
         fixture.server().condition = Some(condition);

@@ -41,7 +41,7 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
         let (mut facts, shown) = (PhoneFacts::default(), fixture.shown());
         facts.outcomes.offices = Outcome::Fails(OfficesGone { offices: 1, phones: 3 });
         facts.excuse_blocked_offices(
-            &AlertTarget::server(fixture.cluster.vps("pbx")),
+            &AlertTarget::server(fixture.cluster.server("pbx")),
             &shown.views.mail.alerts,
             shown.now,
         );
@@ -186,14 +186,14 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
 #[test]
 fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    let manual = cluster.create(NewVps { host: Some(ONE), ..new("manual") });
-    let only = |vps| Schedule { selection: Selection::Listed(vec![vps]), ..geo(2) };
+    let manual = cluster.create(NewServer { host: Some(ONE), ..new("manual") });
+    let only = |server| Schedule { selection: Selection::Listed(vec![server]), ..geo(2) };
     cluster.grant(ComputeCommand::change_schedule(only(cluster.pbx)));
     let by_hand = Schedule { name: "by-hand".to_owned(), ..only(manual) };
     cluster.grant(replication(by_hand, true, FailoverMode::Manual, None));
     cluster.run("by-hand");
     let mut fixture = Fixture::of(cluster);
-    fixture.cluster.create(NewVps { host: Some(ONE), ..new("bare") });
+    fixture.cluster.create(NewServer { host: Some(ONE), ..new("bare") });
     fixture.cluster.lose(ONE);
     fixture.look();
 

@@ -23,7 +23,7 @@ fn switch_copies_off(fixture: &mut Fixture) {
 }
 
 fn leave_out_of_backups(fixture: &mut Fixture) {
-    let change = VpsChange { exclusion: Some(BackupExclusion::Always), ..VpsChange::default() };
+    let change = ServerChange { exclusion: Some(BackupExclusion::Always), ..ServerChange::default() };
     fixture.cluster.grant(ComputeCommand::Change(fixture.cluster.pbx, change, Vec::new()));
 }
 
@@ -35,7 +35,7 @@ fn fail_over_twice(fixture: &mut Fixture) {
     fixture.sees_gaps = true;
     fixture.cluster.choose_safe_defaults();
     for _ in 0..MAX_FAILOVERS_AN_HOUR {
-        let dead = fixture.cluster.vps("pbx").place.host;
+        let dead = fixture.cluster.server("pbx").place.host;
         fixture.cluster.fail_over();
         fixture.cluster.revive(dead);
         fixture.cluster.settle_copies();
@@ -45,7 +45,7 @@ fn fail_over_twice(fixture: &mut Fixture) {
 fn add_a_server_to_stay_apart(fixture: &mut Fixture) {
     switch_copies_off(fixture);
     let other = fixture.cluster.create(new("other"));
-    fixture.cluster.grant(set_option(other, VpsOption::ApartFrom(OtherServers(vec![fixture.cluster.pbx]))));
+    fixture.cluster.grant(set_option(other, ServerOption::ApartFrom(OtherServers(vec![fixture.cluster.pbx]))));
 }
 
 fn miss_a_restore_test(fixture: &mut Fixture) {

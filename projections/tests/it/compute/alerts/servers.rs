@@ -16,19 +16,19 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::TrunksOff,
-        |fixture| set(fixture, VpsOption::Trunks(Trunks::Off)),
-        |fixture| set(fixture, VpsOption::Trunks(Trunks::On)),
+        |fixture| set(fixture, ServerOption::Trunks(Trunks::Off)),
+        |fixture| set(fixture, ServerOption::Trunks(Trunks::On)),
     ),
     (
         AlertKind::CallsStopped,
         |fixture| _ = super::super::tolls::stop_somalia(&mut fixture.cluster),
-        |fixture| _ = fixture.cluster.grant(ComputeCommand::AllowTolls(fixture.cluster.vps("pbx").id)),
+        |fixture| _ = fixture.cluster.grant(ComputeCommand::AllowTolls(fixture.cluster.server("pbx").id)),
     ),
     (AlertKind::NumbersUnreadable, |fixture| count_unreadable(fixture, 12), |fixture| count_unreadable(fixture, 0)),
     (
         AlertKind::FilterObserved,
-        |fixture| set(fixture, VpsOption::AddressFilter(AddressFilter::Observe)),
-        |fixture| set(fixture, VpsOption::AddressFilter(AddressFilter::On)),
+        |fixture| set(fixture, ServerOption::AddressFilter(AddressFilter::Observe)),
+        |fixture| set(fixture, ServerOption::AddressFilter(AddressFilter::On)),
     ),
     (AlertKind::PacketsFiltered, filter_a_foreign_mac, allow_the_foreign_mac),
     (AlertKind::NoCopy, |fixture| fixture.cluster.world.pass(25 * HOUR), |fixture| fixture.cluster.replicate()),
@@ -75,7 +75,7 @@ fn problem() -> Problem {
     Problem::new(ProblemCode::EngineFailed, "it broke")
 }
 
-fn set(fixture: &mut Fixture, option: VpsOption) {
+fn set(fixture: &mut Fixture, option: ServerOption) {
     fixture.cluster.grant(set_option(fixture.cluster.pbx, option));
 }
 
@@ -84,7 +84,7 @@ fn filter_a_foreign_mac(fixture: &mut Fixture) {
 }
 
 fn allow_the_foreign_mac(fixture: &mut Fixture) {
-    set(fixture, VpsOption::AllowedAddresses(AllowedAddresses(vec![AllowedAddress::Mac(mac(9))])));
+    set(fixture, ServerOption::AllowedAddresses(AllowedAddresses(vec![AllowedAddress::Mac(mac(9))])));
 }
 
 fn add_job(fixture: &mut Fixture) {
@@ -226,8 +226,8 @@ fn call_new_countries(fixture: &mut Fixture) {
 }
 
 fn count_unreadable(fixture: &mut Fixture, unreadable: u32) {
-    let vps = fixture.cluster.vps("pbx").clone();
+    let server = fixture.cluster.server("pbx").clone();
     let at = Timestamp::from_seconds(100 - u64::from(unreadable));
     let dialling = Dialling { unreadable, is_burst: 0 < unreadable, at, ..Dialling::default() };
-    fixture.cluster.report(vps.place.host, Report::Dialling(vps.id, Box::new(dialling)));
+    fixture.cluster.report(server.place.host, Report::Dialling(server.id, Box::new(dialling)));
 }

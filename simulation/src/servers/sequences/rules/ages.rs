@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{Destination, HostFault, JobKind, RecoveryPoint, PoolRef, SnapshotPurpose, Step};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Job};
 
 use crate::servers::plain::START;
@@ -14,23 +14,23 @@ use crate::servers::sequences::writes::Write;
 use crate::servers::sequences::{Check, Exemption};
 
 impl World {
-    fn hosts_with_points(&self, id: VpsId) -> usize {
+    fn hosts_with_points(&self, id: ServerId) -> usize {
         let state = self.source.state();
-        let points = state.vps(id).into_iter().flat_map(|vps| state.recoveries(vps));
+        let points = state.server(id).into_iter().flat_map(|server| state.recoveries(server));
         BTreeSet::from_iter(points.map(|at| at.host)).len()
     }
 
     /// A person has removed copies of one server or of any, so its move need not keep their number.
-    pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<VpsId>, exemption: Exemption) {
+    pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<ServerId>, exemption: Exemption) {
         for (id, (_, own)) in &mut self.judge.moves {
-            if only.is_none() || only == self.source.state().job(*id).and_then(Job::vps) {
+            if only.is_none() || only == self.source.state().job(*id).and_then(Job::server) {
                 own.get_or_insert(exemption);
             }
         }
     }
 
     /// Whether a copy is an earlier state of a server's present data.
-    fn is_current(&self, id: VpsId, copy: Write) -> bool {
+    fn is_current(&self, id: ServerId, copy: Write) -> bool {
         let (writes, newest) = (&self.judge.writes, self.judge.newest.get(&(Side::Source, id)));
         // No order has replaced the data that an old disk lacks, so a failover may well use it.
         let is_ahead_of_disk = self.judge.ahead_of_disk.get(&id).is_some_and(|last| writes.has(*last, copy));
@@ -38,7 +38,7 @@ impl World {
             && self.judge.replaced.get(&id).is_none_or(|(first, _)| writes.has(copy, *first))
     }
 
-    pub(super) fn check_age_at_start(&mut self, job: &Job, id: VpsId) {
+    pub(super) fn check_age_at_start(&mut self, job: &Job, id: ServerId) {
         let state = self.source.state();
         if let Some((plan, _)) = job.run().and_then(|run| state.run(run)) {
             self.judge
@@ -47,8 +47,8 @@ impl World {
                 .and_modify(|(_, tried)| _ = tried.insert(plan.schedule.name.clone()));
         } else if let JobKind::Move { .. } = job.work {
             // The points of a server whose copies a person has just switched off are about to go.
-            let is_copied = state.vps(id).is_some_and(|vps| {
-                state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
+            let is_copied = state.server(id).is_some_and(|server| {
+                state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
             });
             let is_leaving = state.is_shared(&job.at) && !job.keeps_volume();
             let exemption =
@@ -65,7 +65,7 @@ impl World {
         }
     }
 
-    pub(super) fn check_age_at_end(&mut self, job: &Job, id: VpsId) {
+    pub(super) fn check_age_at_end(&mut self, job: &Job, id: ServerId) {
         let (server, name) = ((Side::Source, id), self.name((Side::Source, id)));
         if job.run().is_some()
             && let Some(since) = self.judge.taken.get(&id).copied()
@@ -87,7 +87,7 @@ impl World {
             ),
             None => {}
         }
-        let data = self.vps(server).and_then(|vps| self.volume(server, vps.place.host));
+        let data = self.server(server).and_then(|server_record| self.volume(server, server_record.place.host));
         if let (Some(data), true) = (data, job.has_own_epoch()) {
             self.judge.newest.insert(server, data);
             if matches!(job.work, JobKind::Rollback { .. }) {
@@ -101,10 +101,10 @@ impl World {
     /// Notes what the source's servers hold. A rollback counts once it has completed.
     pub(super) fn follow_volumes(&mut self) {
         let state = self.source.state();
-        let is_settled = |id| !state.open_jobs().any(|job| job.vps() == Some(id) && job.has_own_epoch());
-        for vps in state.servers().filter(|vps| is_settled(vps.id)) {
-            let server = (Side::Source, vps.id);
-            self.judge.newest.extend(self.volume(server, vps.place.host).map(|data| (server, data)));
+        let is_settled = |id| !state.open_jobs().any(|job| job.server() == Some(id) && job.has_own_epoch());
+        for server_record in state.servers().filter(|server| is_settled(server.id)) {
+            let server = (Side::Source, server_record.id);
+            self.judge.newest.extend(self.volume(server, server_record.place.host).map(|data| (server, data)));
         }
     }
 
@@ -121,19 +121,19 @@ impl World {
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
         let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |own| (plan, own))).filter_map(
             |(plan, (id, (_, tried)))| {
-                let (vps, name) =
-                    (state.vps(*id).filter(|vps| state.copies(plan, vps))?, &plan.schedule.name);
+                let (server, name) =
+                    (state.server(*id).filter(|server| state.copies(plan, server))?, &plan.schedule.name);
                 let newest = state
-                    .replicas(vps)
+                    .replicas(server)
                     .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
                     (!all_answer, Exemption::HostAway),
-                    (!self.has_pool_beside(&vps.place), Exemption::PoolsBroken),
+                    (!self.has_pool_beside(&server.place), Exemption::PoolsBroken),
                     (tried.contains(name), Exemption::CopyFailed),
                     (state.open_jobs().next().is_some(), Exemption::TaskOpen),
                 ];
                 let detail =
-                    format!("{name} has not copied {} since its data was replaced", vps.profile.name);
+                    format!("{name} has not copied {} since its data was replaced", server.profile.name);
                 (!self.is_current(*id, self.contents(Side::Source, newest)?)).then_some((exemptions, detail))
             },
         );
@@ -144,7 +144,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
         let is_listed =
-            |point: &&RecoveryPoint| self.source.state().points_of(point.vps).iter().any(|own| own.id == point.id);
+            |point: &&RecoveryPoint| self.source.state().points_of(point.server).iter().any(|own| own.id == point.id);
         let mut backups = before.points().filter(|point| before.repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
             self.find(Check::RepositoryForgotten, format!("{} is not listed any more", describe(point)));
@@ -164,7 +164,7 @@ impl World {
             // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
             let is_kept = before.is_shared(&point.place)
                 && state
-                    .points_of(point.vps)
+                    .points_of(point.server)
                     .iter()
                     .any(|own| own.id == point.id && state.is_shared(&own.place));
             let is_base = matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));

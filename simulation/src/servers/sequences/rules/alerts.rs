@@ -4,7 +4,7 @@ use engine_protocol::{PoolFault, PoolLiveness};
 use log_format::event::{Alert, HostFault, Severity};
 use projections::alerts::{OwnFacts, open, own_findings};
 use projections::cluster_view::ClusterView;
-use projections::decide::Vps;
+use projections::decide::Server;
 use projections::read::Hosting;
 
 use crate::servers::phones::PathFault;
@@ -15,17 +15,17 @@ use crate::servers::sequences::{Check, Exemption};
 impl World {
     pub(super) fn check_alerts(&mut self) {
         let state = self.source.state();
-        let off = state.servers().filter(|vps| vps.is_on && !self.serves(vps));
-        for vps in Vec::from_iter(off.cloned()) {
-            let (name, host) = (&vps.profile.name, vps.place.host);
+        let off = state.servers().filter(|server| server.is_on && !self.serves(server));
+        for server_record in Vec::from_iter(off.cloned()) {
+            let (name, host) = (&server_record.profile.name, server_record.place.host);
             let exemptions = [
                 (!self.source.has_leader(), Exemption::NoLeader),
-                (self.source.state().taken_over_by(vps.id).is_some(), Exemption::AtSite),
-                (self.is_busy((Side::Source, vps.id)), Exemption::TaskOpen),
+                (self.source.state().taken_over_by(server_record.id).is_some(), Exemption::AtSite),
+                (self.is_busy((Side::Source, server_record.id)), Exemption::TaskOpen),
             ];
-            let alerts = self.alerts_about(&vps);
+            let alerts = self.alerts_about(&server_record);
             let critical = || alerts.iter().filter(|alert| alert.severity == Severity::Critical);
-            if !critical().any(|alert| alert.servers.iter().any(|server| server.id == vps.id)) {
+            if !critical().any(|alert| alert.servers.iter().any(|server| server.id == server_record.id)) {
                 // A host that cannot report has one alert for all that may be wrong there.
                 let has_alert =
                     !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
@@ -35,7 +35,7 @@ impl World {
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }
-            if let Some(Ok(at)) = self.source.state().failover_of(&vps, self.source.clock()) {
+            if let Some(Ok(at)) = self.source.state().failover_of(&server_record, self.source.clock()) {
                 self.find_unless(
                     Check::NoFailover,
                     &exemptions,
@@ -46,46 +46,46 @@ impl World {
     }
 
     /// Whether phones reach a server, and it can write.
-    fn serves(&self, vps: &Vps) -> bool {
+    fn serves(&self, server: &Server) -> bool {
         let hinders = |fault: &HostFault| match fault {
-            HostFault::Uplink(_) => !vps.profile.nics.is_empty(),
-            HostFault::Pool(pool) => *pool == vps.place.pool,
+            HostFault::Uplink(_) => !server.profile.nics.is_empty(),
+            HostFault::Pool(pool) => *pool == server.place.pool,
             HostFault::Stalled | HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..) => false,
         };
-        let outside = self.source.state().forwards_of(vps.id).map(|own| own.outside.address);
-        let engine = self.source.site.engines.get(&vps.place.host);
-        engine.is_some_and(|engine| engine.is_plugged_in(vps.id, self.now))
-            && !self.lacks_forward(vps)
-            && vps
+        let outside = self.source.state().forwards_of(server.id).map(|own| own.outside.address);
+        let engine = self.source.site.engines.get(&server.place.host);
+        engine.is_some_and(|engine| engine.is_plugged_in(server.id, self.now))
+            && !self.lacks_forward(server)
+            && server
                 .profile
                 .addresses()
                 .map(|own| own.address)
                 .chain(outside)
                 .all(|own| self.source.is_routed(own))
-            && (vps.profile.nics.is_empty()
+            && (server.profile.nics.is_empty()
                 || self
                     .source
                     .site
                     .phones
                     .path_faults
-                    .get(&vps.place.host)
+                    .get(&server.place.host)
                     .is_none_or(|flaw| matches!(flaw, PathFault::Split | PathFault::ProbesDropped)))
-            && !self.source.site.phones.has_hung_servers(vps.place.host)
-            && self.source.is(vps.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
+            && !self.source.site.phones.has_hung_servers(server.place.host)
+            && self.source.is(server.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
     }
 
     /// The alerts that every host finds, and those that a server's own host finds.
-    pub(super) fn alerts_about(&self, vps: &Vps) -> Vec<Alert> {
-        let (views, host, now) = (&self.source.views, vps.place.host, self.source.clock());
+    pub(super) fn alerts_about(&self, server: &Server) -> Vec<Alert> {
+        let (views, host, now) = (&self.source.views, server.place.host, self.source.clock());
         let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
         let is_broken =
-            self.source.is(host, |own| own.faults.contains(&HostFault::Pool(vps.place.pool.clone())));
-        let fault = if self.source.state().is_shared(&vps.place) {
+            self.source.is(host, |own| own.faults.contains(&HostFault::Pool(server.place.pool.clone())));
+        let fault = if self.source.state().is_shared(&server.place) {
             PoolFault::CephStalled
         } else {
             PoolFault::ReadOnly
         };
-        let pool = PoolLiveness::new(vps.place.pool.clone(), is_broken.then_some(fault), Some(Vec::new()));
+        let pool = PoolLiveness::new(server.place.pool.clone(), is_broken.then_some(fault), Some(Vec::new()));
         let facts = OwnFacts { pools: self.source.follows(host).then(|| vec![pool]), ..OwnFacts::default() };
         [open(views, &cluster, &[], now), own_findings(Hosting::new(views, now), &cluster, &facts).found]
             .concat()

@@ -48,7 +48,7 @@ impl World {
 
     /// What the volumes of some of the living servers hold.
     fn in_use(&self, counts: impl Fn(ServerKey) -> bool) -> Vec<Write> {
-        let of = |side| self.state(side).servers().map(move |vps| ((side, vps.id), vps.place.host));
+        let of = |side| self.state(side).servers().map(move |server| ((side, server.id), server.place.host));
         let counted = Side::BOTH.into_iter().flat_map(of).filter(|(server, _)| counts(*server));
         counted.filter_map(|(server, host)| self.volume(server, host)).collect()
     }
@@ -58,7 +58,7 @@ impl World {
         let state = self.state(side);
         self.is_deleted((side, id))
             || state.source_server(id).is_some_and(|own| own.returning.is_some())
-            || state.open_jobs().any(|job| job.vps() == Some(id) && job.work == JobKind::Delete)
+            || state.open_jobs().any(|job| job.server() == Some(id) && job.work == JobKind::Delete)
     }
 
     /// A person has confirmed a question that named this data. What another server than `owner` runs
@@ -109,7 +109,7 @@ impl World {
         self.give_up(&named, None);
         if is_all {
             let own = self.judge.writes.branches.iter().filter(|branch| branch.writer == server);
-            let present = self.vps(server).and_then(|vps| self.volume(server, vps.place.host));
+            let present = self.server(server).and_then(|server_record| self.volume(server, server_record.place.host));
             let all = Vec::from_iter(own.map(|branch| branch.newest).chain(present));
             self.give_up(&all, Some(server));
         }
@@ -128,7 +128,7 @@ impl World {
             // A deletion gives a volume up only if its host answers.
             let wiping = self.state(side).open_jobs().filter(|job| job.step() == Some(Step::Wipe));
             for (server, host) in
-                Vec::from_iter(wiping.filter_map(|job| Some(((side, job.vps()?), job.at.host))))
+                Vec::from_iter(wiping.filter_map(|job| Some(((side, job.server()?), job.at.host))))
             {
                 let data = self.volume(server, host).filter(|_| self.is_deleted(server));
                 self.judge
@@ -169,7 +169,7 @@ impl World {
         for (id, write) in ceph.store.holdings() {
             if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
                 exempted.push((write, Exemption::HostAway));
-            } else if state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED) {
+            } else if state.leftovers().any(|(own, _)| own.server == id && own.place.pool == SHARED) {
                 exempted.push((write, Exemption::RemovalDue));
             } else if self.is_busy((Side::Source, id)) {
                 exempted.push((write, Exemption::TaskOpen));

@@ -1,7 +1,7 @@
 //! Rule 8: what `readiness` says before a host dies is what then happens, server by server.
 
 use log_format::event::JobKind;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::cluster_view::ClusterView;
 use projections::decide::Survival;
 use projections::read::Hosting;
@@ -15,7 +15,7 @@ use crate::servers::sequences::{Check, Exemption};
 pub(in crate::servers::sequences) struct Forecast {
     host: HostId,
     /// Each server, with its new host and the data that it keeps there if it is to fail over.
-    servers: Vec<(VpsId, Option<(HostId, Write)>)>,
+    servers: Vec<(ServerId, Option<(HostId, Write)>)>,
 }
 
 impl World {
@@ -41,7 +41,7 @@ impl World {
         };
         Some(Forecast {
             host,
-            servers: answer.outcomes.into_iter().map(|(vps, outcome)| (vps.id, expected(vps.id, outcome))).collect(),
+            servers: answer.outcomes.into_iter().map(|(server, outcome)| (server.id, expected(server.id, outcome))).collect(),
         })
     }
 
@@ -49,7 +49,7 @@ impl World {
         let Some(Forecast { host, servers }) = self.judge.forecast.take() else { return };
         for (id, expected) in servers {
             let server = (Side::Source, id);
-            let Some(now_on) = self.vps(server).map(|vps| vps.place.host) else { continue };
+            let Some(now_on) = self.server(server).map(|server| server.place.host) else { continue };
             let runs =
                 self.source.site.engines.get(&now_on).is_some_and(|own| own.is_plugged_in(id, self.now));
             let has = |write| {
@@ -59,11 +59,11 @@ impl World {
             // A drained host takes a server in a failover, and its drain then moves it on.
             let state = self.source.state();
             let failover =
-                state.jobs().find(|job| job.vps() == Some(id) && job.is_failover() && job.at.host == host);
+                state.jobs().find(|job| job.server() == Some(id) && job.is_failover() && job.at.host == host);
             let target = failover.and_then(|job| Some(job.work.target()?.host));
             let is_moved_on = |from: &HostId| {
                 let mut later = state.jobs().filter(|job| {
-                    job.vps() == Some(id) && failover.is_some_and(|first| first.started_at < job.started_at)
+                    job.server() == Some(id) && failover.is_some_and(|first| first.started_at < job.started_at)
                 });
                 state.is_draining(*from)
                     && later.any(|job| {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose, VpsSpec};
-use log_format::ids::{HostId, JobId, VpsId};
-use projections::decide::{Job, Vps};
+use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::ids::{HostId, JobId, ServerId};
+use projections::decide::{Job, Server};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
@@ -20,7 +20,7 @@ pub(super) struct Targets {
     /// Since when each host has been without a majority.
     away_since: BTreeMap<HostId, Duration>,
     /// Where each job has last tried to copy each server.
-    last: BTreeMap<(String, VpsId), PoolRef>,
+    last: BTreeMap<(String, ServerId), PoolRef>,
     /// The full copies that have begun since their former target was away.
     replaced: BTreeMap<JobId, PoolRef>,
 }
@@ -40,7 +40,7 @@ impl World {
     }
 
     /// Whether a pool would need only a server's changes, by its disk and by the log.
-    fn has_base(&self, job: &Job, id: VpsId, place: &PoolRef) -> bool {
+    fn has_base(&self, job: &Job, id: ServerId, place: &PoolRef) -> bool {
         let (state, ends) = (self.source.state(), [&job.at, place].map(|own| (own.host, own.pool.as_str())));
         let mut listed = state.points_of(id).iter().filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
@@ -48,13 +48,13 @@ impl World {
             && listed.any(|point| state.point(id, point.id, &job.at).is_some())
     }
 
-    pub(super) fn check_extent_at_start(&mut self, job: &Job, id: VpsId) -> Option<()> {
+    pub(super) fn check_extent_at_start(&mut self, job: &Job, id: ServerId) -> Option<()> {
         let JobKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
         let (state, key) = (self.source.state(), (name.clone(), id));
         let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
         state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
-        state.vps(id).filter(|vps| vps.former_place.as_ref().is_none_or(|own| own.host != former.host))?;
+        state.server(id).filter(|server| server.former_place.as_ref().is_none_or(|own| own.host != former.host))?;
         let since =
             *self.judge.targets.away_since.get(&former.host).filter(|_| state.is_away(former.host))?;
         (self.has_base(job, id, &former) && !self.has_base(job, id, to)).then_some(())?;
@@ -69,16 +69,16 @@ impl World {
     }
 
     /// Whether a person's affinity settings ask for the new target, wherever the old copies lie.
-    fn is_asked_for(&self, id: VpsId, former: HostId, new: HostId) -> bool {
+    fn is_asked_for(&self, id: ServerId, former: HostId, new: HostId) -> bool {
         let state = self.source.state();
-        let Some(vps) = state.vps(id) else { return false };
-        let is_bound = |other: &Vps, named: fn(&VpsSpec) -> &[VpsId]| {
-            named(&vps.profile).contains(&other.id) || named(&other.profile).contains(&id)
+        let Some(server) = state.server(id) else { return false };
+        let is_bound = |other: &Server, named: fn(&ServerSpec) -> &[ServerId]| {
+            named(&server.profile).contains(&other.id) || named(&other.profile).contains(&id)
         };
         state.servers().any(|other| {
-            let is_beside = other.place.host == vps.place.host && is_bound(other, VpsSpec::together_with);
+            let is_beside = other.place.host == server.place.host && is_bound(other, ServerSpec::together_with);
             (is_beside && state.replicas(other).any(|point| point.place.host == new))
-                || (other.place.host == former && is_bound(other, VpsSpec::apart_from))
+                || (other.place.host == former && is_bound(other, ServerSpec::apart_from))
         })
     }
 
@@ -87,7 +87,7 @@ impl World {
         let Some(job) = self.source.state().job(job).filter(|own| own.end.is_none()) else {
             return self.judge.targets.replaced.remove(&job).map(drop);
         };
-        let (id, former) = (job.vps()?, self.judge.targets.replaced.get(&job.id)?);
+        let (id, former) = (job.server()?, self.judge.targets.replaced.get(&job.id)?);
         let own = self.source.machines.get(&former.host).filter(|own| own.faults.is_empty())?;
         own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
         (!self.is_asked_for(id, former.host, job.work.target()?.host)).then_some(())?;

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use engine_protocol::RunConfig;
-use log_format::event::{AllowedAddress, Mac, VpsOption, VpsSpec};
-use log_format::ids::VpsId;
+use log_format::event::{AllowedAddress, Mac, ServerOption, ServerSpec};
+use log_format::ids::ServerId;
 
 use super::Guest;
 use crate::servers::sequences::link::{SITE, other_id};
@@ -17,12 +17,12 @@ pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
 fn addresses<'a>((_, definition, mac): &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
     let own = definition.addresses().map(|card| AllowedAddress::Range(card.address.addr().into()));
-    let allowed = VpsOption::allowed_addresses(&definition.options).filter(|_| definition.card.is_some());
+    let allowed = ServerOption::allowed_addresses(&definition.options).filter(|_| definition.card.is_some());
     let mac = mac.filter(|_| definition.card.is_some()).map(AllowedAddress::Mac);
     own.chain(mac).chain(allowed.into_iter().flat_map(|allowed| allowed.0.iter().copied()))
 }
 
-fn own_addresses(spec: &VpsSpec) -> Vec<IpAddr> {
+fn own_addresses(spec: &ServerSpec) -> Vec<IpAddr> {
     spec.addresses().map(|own| own.address).collect()
 }
 
@@ -41,7 +41,7 @@ impl World {
     /// not reach a host that is away, but a filter that was once seen must stay.
     pub(super) fn check_restrictions(&mut self) {
         let seen = |(guest, definition, _): OnlineServer<'_>| {
-            (guest, definition.name.clone(), VpsOption::home_only(&definition.options).is_some())
+            (guest, definition.name.clone(), ServerOption::home_only(&definition.options).is_some())
         };
         for ((side, host, id), name, has_filter) in Vec::from_iter(self.online_servers(false).map(seen)) {
             let Some(has_had_it) = self.judge.restricted.get_mut(&(side, id)) else { continue };
@@ -63,13 +63,13 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn note_clone(&mut self, new: ServerKey, of: ServerKey, with_trunks: bool) {
-        let has_card = self.vps(new).is_some_and(|vps| !vps.profile.nics.is_empty());
+        let has_card = self.server(new).is_some_and(|server| !server.profile.nics.is_empty());
         match self
             .judge
             .accounts
             .get(&of)
             .copied()
-            .filter(|_| !with_trunks && (has_card || self.vps(of).is_some()))
+            .filter(|_| !with_trunks && (has_card || self.server(of).is_some()))
         {
             Some(account) => drop(self.judge.accounts.insert(new, account)),
             None => self.give_own_trunk(new),
@@ -81,7 +81,7 @@ impl World {
         &mut self,
         new: ServerKey,
         of: ServerKey,
-        then: &VpsSpec,
+        then: &ServerSpec,
         with_trunks: bool,
     ) {
         let has_run_at_source = of.0 == Side::Source && self.judge.accounts.contains_key(&of);
@@ -100,10 +100,10 @@ impl World {
         self.note_clone(new, of, with_trunks || !is_known);
         let ancestor = self.ancestor(of);
         let mut others =
-            Side::BOTH.into_iter().flat_map(|side| self.state(side).servers().map(move |vps| (side, vps.id)));
+            Side::BOTH.into_iter().flat_map(|side| self.state(side).servers().map(move |server| (side, server.id)));
         let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
         drop(others);
-        let is_cut_off = self.vps(new).is_some_and(|vps| !has_trunks(&vps.profile.options));
+        let is_cut_off = self.server(new).is_some_and(|server| !has_trunks(&server.profile.options));
         let is_certain =
             new.0 == Side::Source && has_run_at_source && !self.judge.deleted_at_site.contains(&ancestor);
         if is_last && is_cut_off && has_trunks(&then.options) {
@@ -117,7 +117,7 @@ impl World {
     }
 
     /// The site's server has the account of the source's, unless a person starts a deleted one.
-    pub(super) fn note_twin_at_site(&mut self, id: VpsId) {
+    pub(super) fn note_twin_at_site(&mut self, id: ServerId) {
         let (new, of) = ((Side::Site, id), (Side::Source, other_id(id)));
         self.note_clone(new, of, self.is_deleted(of) || !self.is_paired());
         self.judge.ancestors.insert(new, self.ancestor(of));
@@ -129,12 +129,12 @@ impl World {
         (side, id): ServerKey,
         address: AllowedAddress,
     ) {
-        let has_it = |spec: &VpsSpec| {
+        let has_it = |spec: &ServerSpec| {
             let own = spec.addresses().map(|own| AllowedAddress::Range(own.address.into()));
             let macs = spec.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
             own.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|own| own == address)
         };
-        let is_given = self.state(side).servers().any(|vps| vps.id != id && has_it(&vps.profile));
+        let is_given = self.state(side).servers().any(|server| server.id != id && has_it(&server.profile));
         let is_used = self
             .online_servers(true)
             .any(|own| own.0.0 == side && own.0.2 != id && addresses(&own).any(|own| own == address));
@@ -223,30 +223,30 @@ impl World {
 
     /// Checks the addresses of a server that a takeover of all has started. `present` are the
     /// servers that the site had before.
-    pub(super) fn check_addresses_at_site(&mut self, id: VpsId, present: &[VpsId]) {
-        let (Some(here), Some(there)) = (self.vps((Side::Site, id)), self.vps((Side::Source, other_id(id))))
+    pub(super) fn check_addresses_at_site(&mut self, id: ServerId, present: &[ServerId]) {
+        let (Some(here), Some(there)) = (self.server((Side::Site, id)), self.server((Side::Source, other_id(id))))
         else {
             return;
         };
         let is_known =
-            |id: VpsId| self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some();
+            |id: ServerId| self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some();
         let (got, had) = (own_addresses(&here.profile), own_addresses(&there.profile));
-        let others = || self.site.state().servers().filter(|vps| present.contains(&vps.id));
+        let others = || self.site.state().servers().filter(|server| present.contains(&server.id));
         let was_free = had.iter().all(|own| {
-            others().all(|vps| {
-                !vps.profile.has_address(*own)
-                    && !vps.profile.allowed_addresses().contains(&AllowedAddress::Range((*own).into()))
+            others().all(|server| {
+                !server.profile.has_address(*own)
+                    && !server.profile.allowed_addresses().contains(&AllowedAddress::Range((*own).into()))
             })
         });
-        let all_known = self.source.state().servers().all(|vps| self.site_could_know(vps.id))
+        let all_known = self.source.state().servers().all(|server| self.site_could_know(server.id))
             && self.judge.changed_at.values().all(|at| *at < self.link.visits.0);
-        let robbed = self.source.state().servers().find(|vps| {
-            vps.id != there.id && is_known(vps.id) && got.iter().any(|own| vps.profile.has_address(*own))
+        let robbed = self.source.state().servers().find(|server| {
+            server.id != there.id && is_known(server.id) && got.iter().any(|own| server.profile.has_address(*own))
         });
         if robbed.is_some() || (was_free && got != had) {
             let is_unheard = !is_known(there.id) || !all_known;
             let robbed = robbed
-                .map(|vps| format!(", which {} has at the source", vps.profile.name))
+                .map(|server| format!(", which {} has at the source", server.profile.name))
                 .unwrap_or_default();
             self.find_unless(
                 Check::AddressChanged,

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::HostFault;
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{Job, Vps};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{Job, Server};
 
 use super::{Guest, DesiredPower};
 use crate::servers::engine::HOST_WAIT;
@@ -35,14 +35,14 @@ pub(in crate::servers::sequences) struct Paths {
     /// Since when the whole cluster is without a fault.
     calm_since: Option<Duration>,
     /// Since when each running server is where it is, and whether its gateway must fence it by now.
-    stays: BTreeMap<(HostId, VpsId), (Duration, bool)>,
+    stays: BTreeMap<(HostId, ServerId), (Duration, bool)>,
     /// When the switch was last split, and when each host's bridge was last whole.
     split_at: Option<Duration>,
     unfiltered_at: BTreeMap<HostId, Duration>,
     /// Since when each host is well, follows the leader, and has a server that phones reach.
     serving_since: BTreeMap<HostId, Duration>,
     /// The servers that have just hung, and that their standbys must find silent.
-    pub(in crate::servers::sequences) hung: Vec<VpsId>,
+    pub(in crate::servers::sequences) hung: Vec<ServerId>,
 }
 
 impl World {
@@ -90,8 +90,8 @@ impl World {
             && phones.path_faults.values().all(|flaw| !matches!(flaw, PathFault::Split | PathFault::ProbesDropped));
         let stay = |(_, host, id): &Guest| {
             let (since, was_due) = paths.stays.get(&(*host, *id)).copied().unwrap_or((now, false));
-            let vps = cluster.state().vps(*id).filter(|vps| !vps.profile.nics.is_empty());
-            let is_copied = vps.is_some_and(|vps| cluster.state().is_leased(vps));
+            let server = cluster.state().server(*id).filter(|server| !server.profile.nics.is_empty());
+            let is_copied = server.is_some_and(|server| cluster.state().is_leased(server));
             let since = if is_copied { since } else { now };
             let ready = paths.calm_since.zip(paths.gateway_since).map(|(calm, set)| calm.max(set).max(since));
             let holds = is_tested
@@ -110,7 +110,7 @@ impl World {
         self.judge.plain.well_since.get(&host).is_some_and(|since| *since + REOPENS_WITHIN <= self.now)
     }
 
-    fn must_be_fenced(&self, host: HostId, id: VpsId) -> bool {
+    fn must_be_fenced(&self, host: HostId, id: ServerId) -> bool {
         self.judge.plain.stays.get(&(host, id)).is_some_and(|(_, is_due)| *is_due)
     }
 
@@ -120,8 +120,8 @@ impl World {
         }
         self.follow_paths();
         self.check_uplinks();
-        let is_off = |(host, id): &&(HostId, VpsId)| {
-            let is_own = self.source.state().vps(*id).is_some_and(|vps| vps.place.host == *host && vps.is_on);
+        let is_off = |(host, id): &&(HostId, ServerId)| {
+            let is_own = self.source.state().server(*id).is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
             is_own && self.is_well(*host) && engine.is_some_and(|own| !own.is_plugged_in(*id, self.now))
         };
@@ -130,7 +130,7 @@ impl World {
         for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_off).copied()) {
             let state = self.source.state();
             let is_asked_for =
-                |job: &Job| job.vps() == Some(id) && job.controls_start_and_stop() && !state.gives_way(job);
+                |job: &Job| job.server() == Some(id) && job.controls_start_and_stop() && !state.gives_way(job);
             let exemptions = [
                 (state.open_jobs().any(is_asked_for), Exemption::TaskOpen),
                 (!self.must_be_fenced(host, id), Exemption::MajorityLease),
@@ -162,18 +162,18 @@ impl World {
     pub(in crate::servers::sequences) fn servers_that_standbys_know(
         &self,
         host: HostId,
-    ) -> impl Iterator<Item = VpsId> {
+    ) -> impl Iterator<Item = ServerId> {
         let state = self.source.state();
         let is_settled = self.fault_at + AFTERMATH <= self.now && self.entry_at + ARMS_WITHIN <= self.now;
-        let is_known = move |vps: &&Vps| {
+        let is_known = move |server: &&Server| {
             is_settled
                 && self.judge.plain.calm_since.is_some()
-                && state.is_telephone_system(vps)
-                && self.must_be_fenced(host, vps.id)
+                && state.is_telephone_system(server)
+                && self.must_be_fenced(host, server.id)
                 // Only a server with a lease has the classifier that finds it mute.
-                && self.source.site.engines.get(&host).is_some_and(|own| own.gates.contains_key(&vps.id))
+                && self.source.site.engines.get(&host).is_some_and(|own| own.gates.contains_key(&server.id))
         };
-        state.servers_at(host).filter(is_known).map(|vps| vps.id)
+        state.servers_at(host).filter(is_known).map(|server| server.id)
     }
 
     pub(super) fn check_hung_servers(&mut self) {
@@ -186,7 +186,7 @@ impl World {
     }
 
     /// A server that serves its phones stays, even if no agent and no answer to its standby says so.
-    pub(super) fn check_failover_from_frozen_agent(&mut self, job: &Job, id: VpsId) {
+    pub(super) fn check_failover_from_frozen_agent(&mut self, job: &Job, id: ServerId) {
         let (site, from) = (&self.source.site, job.at.host);
         let serves = site.phones.frozen.get(&from) == Some(&Freeze::Agent)
             && site.phones.reaches_router(from, self.now)
@@ -203,7 +203,7 @@ impl World {
     }
 
     /// A failover has given a server older data on another host.
-    pub(super) fn check_failover(&mut self, job: &Job, id: VpsId) {
+    pub(super) fn check_failover(&mut self, job: &Job, id: ServerId) {
         let Some(to) = job.work.target().filter(|_| self.judge.plain.is_judged && job.is_failover()) else {
             return;
         };
@@ -233,28 +233,28 @@ impl World {
 
     /// A host on which Palisade does not start runs the servers that no other host could have.
     pub(super) fn check_boots(&mut self) {
-        let is_due = |vps: &&Vps| {
-            let (host, state) = (vps.place.host, self.source.state_at(vps.place.host));
+        let is_due = |server: &&Server| {
+            let (host, state) = (server.place.host, self.source.state_at(server.place.host));
             let has_waited =
                 self.source.is(host, |own| own.is_crashed && own.booted_at + HOST_WAIT < self.now);
-            let is_sent = state.sites().any(|own| state.sent_to(&own.site.name).contains(&vps.id));
-            let is_sole = state.vps(vps.id).is_some_and(|known| {
+            let is_sent = state.sites().any(|own| state.sent_to(&own.site.name).contains(&server.id));
+            let is_sole = state.server(server.id).is_some_and(|known| {
                 known.is_on
                     && known.is_reconciled
                     && known.place.host == host
                     && !state.is_leased(known)
                     && !is_sent
             });
-            let is_busy = state.open_jobs().any(|job| job.vps() == Some(vps.id));
+            let is_busy = state.open_jobs().any(|job| job.server() == Some(server.id));
             has_waited
                 && is_sole
                 && !is_busy
                 && self.is_well(host)
-                && self.desired_power_of((Side::Source, vps.id)) == DesiredPower::On
+                && self.desired_power_of((Side::Source, server.id)) == DesiredPower::On
         };
-        let is_off = |vps: &&Vps| !self.judge.guests.contains_key(&(Side::Source, vps.place.host, vps.id));
+        let is_off = |server: &&Server| !self.judge.guests.contains_key(&(Side::Source, server.place.host, server.id));
         let off = self.source.state().servers().filter(is_due).find(is_off);
-        if let Some(detail) = off.map(|vps| format!("{} does not boot without Palisade", vps.profile.name)) {
+        if let Some(detail) = off.map(|server| format!("{} does not boot without Palisade", server.profile.name)) {
             self.find(Check::WorseThanPlain, detail);
         }
     }

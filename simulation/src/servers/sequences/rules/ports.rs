@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{InboundPorts, PortRange, Protocol, VpsOption, VpsSpec};
+use log_format::event::{InboundPorts, PortRange, Protocol, ServerOption, ServerSpec};
 
 use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
@@ -31,12 +31,12 @@ impl World {
     pub(in crate::servers::sequences) fn note_ports_of_copy(
         &mut self,
         new: ServerKey,
-        then: &VpsSpec,
+        then: &ServerSpec,
         original: Option<ServerKey>,
     ) {
         let mut wanted = closed_by(then.ports());
         if let Some(original) = original
-            && self.vps(original).is_some_and(|vps| vps.profile.partition == then.partition)
+            && self.server(original).is_some_and(|server| server.profile.partition == then.partition)
             && let Some(closed) = self.judge.closed.get(&original)
         {
             wanted.extend(&closed.wanted);
@@ -50,7 +50,7 @@ impl World {
     /// so.
     pub(super) fn check_closed_ports(&mut self) {
         let running = Vec::from_iter(self.online_servers(false).map(|(guest, definition, _)| {
-            let rules = VpsOption::ports(&definition.options).unwrap_or(InboundPorts::OPEN);
+            let rules = ServerOption::ports(&definition.options).unwrap_or(InboundPorts::OPEN);
             (guest, definition.name.clone(), closed_by(rules))
         }));
         for ((side, host, id), name, enforced) in running {

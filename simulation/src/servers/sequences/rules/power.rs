@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use log_format::event::{JobKind, Step};
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{Job, Vps};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{Job, Server};
 
 use super::Guest;
 use crate::servers::sequences::cluster::Power;
@@ -38,7 +38,7 @@ impl World {
         let at_source = (Side::Source, other_id(id));
         // A person at the site may overrule the source, and cannot stop a failback.
         let is_returning =
-            self.source.state().open_jobs().any(|job| job.is_failback() && job.vps() == Some(at_source.1));
+            self.source.state().open_jobs().any(|job| job.is_failback() && job.server() == Some(at_source.1));
         let is_overruled = desired_power != DesiredPower::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
         let is_open = side == Side::Site && (is_returning || is_overruled);
         if side == Side::Site && is_overruled {
@@ -58,8 +58,8 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn is_suspended(&self, server: ServerKey) -> bool {
-        let vps = self.vps(server).filter(|_| server.0 == Side::Source);
-        vps.is_some_and(|vps| self.judge.suspended.contains(&vps.profile.partition))
+        let server = self.server(server).filter(|_| server.0 == Side::Source);
+        server.is_some_and(|server| self.judge.suspended.contains(&server.profile.partition))
     }
 
     /// Whether a server is one of a customer that a person has removed.
@@ -73,7 +73,7 @@ impl World {
         self.give_up_with_server(server, false);
         if server.0 == Side::Source {
             self.bar_at_site(other_id(server.1));
-            if self.site.state().vps(other_id(server.1)).is_some()
+            if self.site.state().server(other_id(server.1)).is_some()
                 || self.source.state().taken_over_by(server.1).is_some()
             {
                 self.note_deletion_at_site(server);
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    fn bar_at_site(&mut self, id: VpsId) {
+    fn bar_at_site(&mut self, id: ServerId) {
         if !self.judge.kept_by_site.contains(&id) {
             self.judge.barred.insert(id);
         }
@@ -98,12 +98,12 @@ impl World {
         }
     }
 
-    fn servers_of(&self, customer: &str) -> Vec<VpsId> {
+    fn servers_of(&self, customer: &str) -> Vec<ServerId> {
         self.source
             .state()
             .servers()
-            .filter(|vps| vps.profile.partition == customer)
-            .map(|vps| vps.id)
+            .filter(|server| server.profile.partition == customer)
+            .map(|server| server.id)
             .collect()
     }
 
@@ -128,22 +128,22 @@ impl World {
         self.note_suspension(customer, true);
         let state = self.source.state();
         let of_points =
-            state.points().filter(|point| point.profile.partition == customer).map(|point| point.vps);
+            state.points().filter(|point| point.profile.partition == customer).map(|point| point.server);
         let of_jobs =
             state.jobs().filter_map(|job| job.subject.as_ref()).filter(|own| own.partition == customer);
-        let former = of_points.chain(of_jobs.map(|own| own.id)).filter(|id| state.vps(*id).is_none());
+        let former = of_points.chain(of_jobs.map(|own| own.id)).filter(|id| state.server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
             self.judge.given_up.insert((Side::Source, id));
             self.give_up_with_server((Side::Source, id), true);
         }
     }
 
-    pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: VpsId) {
+    pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: ServerId) {
         self.desired_power((Side::Source, id), DesiredPower::Unknown);
         self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         self.judge.barred.remove(&other_id(id));
         self.judge.given_up.remove(&(Side::Source, id));
-        let partition = self.vps((Side::Source, id)).map(|vps| vps.profile.partition.as_str());
+        let partition = self.server((Side::Source, id)).map(|server| server.profile.partition.as_str());
         if partition
             .and_then(|own| self.source.model.accounts().suspension(own))
             .is_some_and(|own| own.is_removed)
@@ -152,7 +152,7 @@ impl World {
         }
     }
 
-    pub(in crate::servers::sequences) fn note_takeover_at_site(&mut self, id: VpsId) {
+    pub(in crate::servers::sequences) fn note_takeover_at_site(&mut self, id: ServerId) {
         self.judge.deleted.remove(&(Side::Site, id));
         self.judge.kept_by_site.remove(&id);
         self.note_twin_at_site(id);
@@ -166,7 +166,7 @@ impl World {
         }
         self.judge.barred.clear();
         self.judge.taken.clear();
-        for id in Vec::from_iter(self.site.state().servers().map(|vps| vps.id)) {
+        for id in Vec::from_iter(self.site.state().servers().map(|server| server.id)) {
             self.judge.kept_by_site.extend(self.site.state().source_server(id).is_none().then_some(id));
             self.give_own_trunk((Side::Site, id));
             self.judge.desired_powers.remove(&(Side::Site, id));
@@ -174,7 +174,7 @@ impl World {
         }
     }
 
-    pub(super) fn follow_power(&mut self, side: Side, job: &Job, id: VpsId) {
+    pub(super) fn follow_power(&mut self, side: Side, job: &Job, id: ServerId) {
         if side == Side::Site
             && matches!(job.work, JobKind::Restore { of, .. } if of == id)
             && self.is_paired()
@@ -204,7 +204,7 @@ impl World {
     }
 
     /// Whether the source has spoken to the site since a server of the source last changed.
-    pub(super) fn site_could_know(&self, id: VpsId) -> bool {
+    pub(super) fn site_could_know(&self, id: ServerId) -> bool {
         self.judge.changed_at.get(&id).is_none_or(|at| *at < self.link.visits.0)
     }
 
@@ -228,7 +228,7 @@ impl World {
             && (has_asked || own.in_majority_since.is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
     }
 
-    pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: VpsId, present: &[VpsId]) {
+    pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: ServerId, present: &[ServerId]) {
         let server = (Side::Source, other_id(id));
         let was_at_site = self.source.state().taken_over_by(server.1).is_some();
         let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
@@ -278,7 +278,7 @@ impl World {
         let taken_at = self.judge.taken.get(&id).copied().filter(|_| side == Side::Source);
         let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
-        let is_moved = self.state(side).open_jobs().any(|job| job.vps() == Some(id) && job.is_live());
+        let is_moved = self.state(side).open_jobs().any(|job| job.server() == Some(id) && job.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
             let exemptions = [(is_unheard, Exemption::SiteUnheard), (is_moved, Exemption::LiveMove)];
@@ -305,7 +305,7 @@ impl World {
                 Side::Site => self.judge.barred.contains(&id),
             };
             let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
-            let is_home = self.vps(server).is_some_and(|vps| vps.place.host == host);
+            let is_home = self.server(server).is_some_and(|server| server.place.host == host);
             if is_off || !is_home || is_elsewhere {
                 let exemptions = [
                     (!is_reached, Exemption::HostAway),
@@ -317,8 +317,8 @@ impl World {
             }
         }
         for side in Side::BOTH {
-            for vps in Vec::from_iter(self.state(side).servers().cloned()) {
-                self.check_running(side, &vps);
+            for server in Vec::from_iter(self.state(side).servers().cloned()) {
+                self.check_running(side, &server);
             }
         }
     }
@@ -327,34 +327,34 @@ impl World {
         self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREEING)))
     }
 
-    fn check_running(&mut self, side: Side, vps: &Vps) {
-        let (server, cluster) = ((side, vps.id), self.cluster(side));
-        if self.is_suspended(server) || (side == Side::Site && self.judge.barred.contains(&vps.id)) {
+    fn check_running(&mut self, side: Side, server_record: &Server) {
+        let (server, cluster) = ((side, server_record.id), self.cluster(side));
+        if self.is_suspended(server) || (side == Side::Site && self.judge.barred.contains(&server_record.id)) {
             return;
         }
-        let is_at_site = self.site.state().vps(other_id(vps.id)).is_some()
-            || self.source.state().taken_over_by(vps.id).is_some();
+        let is_at_site = self.site.state().server(other_id(server_record.id)).is_some()
+            || self.source.state().taken_over_by(server_record.id).is_some();
         let unsettled = [
             (side == Side::Source && is_at_site, Exemption::AtSite),
-            (!cluster.follows(vps.place.host), Exemption::HostAway),
+            (!cluster.follows(server_record.place.host), Exemption::HostAway),
             (self.is_busy(server), Exemption::TaskOpen),
             (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Exemption::SiteUnheard),
         ];
         let runs =
-            cluster.site.engines.get(&vps.place.host).is_some_and(|own| own.is_plugged_in(vps.id, self.now));
+            cluster.site.engines.get(&server_record.place.host).is_some_and(|own| own.is_plugged_in(server_record.id, self.now));
         match self.desired_power_of(server) {
             DesiredPower::Unknown => {
                 self.exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Exemption::DesiredPowerUnknown);
                 if unsettled.iter().all(|(applies, _)| !applies) {
-                    self.desire_current_power(server, vps.is_on);
+                    self.desire_current_power(server, server_record.is_on);
                 }
             }
             DesiredPower::On if !runs => {
                 let faults = [
-                    (self.waits_for_ceph(side, &vps.place), Exemption::CephStalled),
-                    (self.volume(server, vps.place.host).is_none(), Exemption::NoVolume),
+                    (self.waits_for_ceph(side, &server_record.place), Exemption::CephStalled),
+                    (self.volume(server, server_record.place.host).is_none(), Exemption::NoVolume),
                 ];
-                let detail = format!("{}{} does not run", side.prefix(), vps.profile.name);
+                let detail = format!("{}{} does not run", side.prefix(), server_record.profile.name);
                 self.find_unless(Check::StaysOff, &[unsettled.as_slice(), &faults].concat(), detail);
             }
             DesiredPower::On | DesiredPower::Off => {}
@@ -376,6 +376,6 @@ impl World {
     pub(super) fn is_busy(&self, (side, id): ServerKey) -> bool {
         let is_returning = side == Side::Site
             && self.site.state().source_server(id).is_some_and(|own| own.returning.is_some());
-        is_returning || self.state(side).open_jobs().any(|job| job.vps() == Some(id))
+        is_returning || self.state(side).open_jobs().any(|job| job.server() == Some(id))
     }
 }

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use log_format::event::{Forward, VpsSpec};
-use log_format::ids::VpsId;
+use log_format::event::{Forward, ServerSpec};
+use log_format::ids::ServerId;
 use projections::alerts::AlertKind;
-use projections::decide::{SYSTEM, Vps};
+use projections::decide::{SYSTEM, Server};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::messages::has_trunks;
@@ -24,33 +24,33 @@ struct Given {
 #[derive(Default)]
 struct Name {
     /// The server that has it, and that one's owner.
-    holder: Option<(VpsId, String)>,
+    holder: Option<(ServerId, String)>,
     /// The addresses to which it may lead; `None` for a time in which its server had none.
     addresses: BTreeSet<Option<IpAddr>>,
 }
 
 #[derive(Default)]
 pub(super) struct Grants {
-    servers: BTreeMap<VpsId, Given>,
+    servers: BTreeMap<ServerId, Given>,
     names: BTreeMap<String, Name>,
 }
 
-fn forwards_in(spec: &VpsSpec) -> impl Iterator<Item = (IpAddr, Forward)> {
+fn forwards_in(spec: &ServerSpec) -> impl Iterator<Item = (IpAddr, Forward)> {
     let outside = spec.reachability().outside();
     outside.into_iter().flat_map(|own| own.forwards.iter().map(|forward| (own.address, *forward)))
 }
 
-fn addresses_of(vps: &Vps) -> Vec<Option<IpAddr>> {
-    let own = vps.profile.addresses().map(|own| own.address);
-    let all = Vec::from_iter(own.chain(forwards_in(&vps.profile).map(|(at, _)| at)).map(Some));
-    if vps.profile.nics.is_empty() { [all, vec![None]].concat() } else { all }
+fn addresses_of(server: &Server) -> Vec<Option<IpAddr>> {
+    let own = server.profile.addresses().map(|own| own.address);
+    let all = Vec::from_iter(own.chain(forwards_in(&server.profile).map(|(at, _)| at)).map(Some));
+    if server.profile.nics.is_empty() { [all, vec![None]].concat() } else { all }
 }
 
 impl World {
     /// A person has looked at a server's forwards, and has changed them.
-    pub(in crate::servers::sequences) fn note_forwards(&mut self, id: VpsId) {
+    pub(in crate::servers::sequences) fn note_forwards(&mut self, id: ServerId) {
         let now =
-            self.source.state().vps(id).map(|vps| forwards_in(&vps.profile).collect()).unwrap_or_default();
+            self.source.state().server(id).map(|server| forwards_in(&server.profile).collect()).unwrap_or_default();
         let grants = &mut self.judge.grants.servers;
         let before = std::mem::replace(&mut grants.entry(id).or_default().forwards, BTreeSet::clone(&now));
         grants
@@ -59,8 +59,8 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): ServerKey, name: String) {
-        if let Some(vps) = self.source.state().vps(id).filter(|_| side == Side::Source) {
-            let holder = Some((id, vps.profile.partition.clone()));
+        if let Some(server) = self.source.state().server(id).filter(|_| side == Side::Source) {
+            let holder = Some((id, server.profile.partition.clone()));
             self.judge.grants.names.entry(name.clone()).or_default().holder = holder;
             self.judge.grants.servers.entry(id).or_default().names.insert(name);
         }
@@ -71,10 +71,10 @@ impl World {
         &mut self,
         new: ServerKey,
         of: ServerKey,
-        file: Option<&VpsSpec>,
+        file: Option<&ServerSpec>,
     ) {
         let is_judged = (new.0, of.0) == (Side::Source, Side::Source);
-        if is_judged && self.vps(new).is_some_and(|vps| !vps.profile.nics.is_empty()) {
+        if is_judged && self.server(new).is_some_and(|server| !server.profile.nics.is_empty()) {
             let mut given = self.judge.grants.servers.get(&of.1).cloned().unwrap_or_default();
             given.forwards.retain(|own| file.is_none_or(|file| forwards_in(file).any(|it| it == *own)));
             given.names.retain(|own| file.is_none_or(|file| file.reachability().names.contains(own)));
@@ -83,15 +83,15 @@ impl World {
     }
 
     /// Whether a server in service lacks a forward that no other one has either.
-    pub(super) fn lacks_forward(&self, vps: &Vps) -> bool {
+    pub(super) fn lacks_forward(&self, server: &Server) -> bool {
         let is_held = |own: &(IpAddr, Forward)| {
             let is_it = |(at, forward): (IpAddr, Forward)| {
                 forward == own.1 && (at == own.0 || self.is_renumbered(own.0))
             };
             self.source.state().servers().any(|other| forwards_in(&other.profile).any(is_it))
         };
-        has_trunks(&vps.profile.options)
-            && self.judge.grants.servers.get(&vps.id).is_some_and(|own| !own.forwards.iter().all(is_held))
+        has_trunks(&server.profile.options)
+            && self.judge.grants.servers.get(&server.id).is_some_and(|own| !own.forwards.iter().all(is_held))
     }
 
     /// Forwards at a host's own address follow that host to its next one.
@@ -105,19 +105,19 @@ impl World {
         for (name, known) in &mut self.judge.grants.names {
             let now = state.certificate(name).and_then(|own| own.server);
             let before =
-                std::mem::replace(&mut known.holder, now.map(|vps| (vps.id, vps.profile.partition.clone())));
-            let Some(vps) = now else {
+                std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.partition.clone())));
+            let Some(server_record) = now else {
                 // A change of owner has taken it, so no later copy of that server needs it.
-                if let Some((id, _)) = before.filter(|(id, _)| state.vps(*id).is_some()) {
+                if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
                     self.judge.grants.servers.iter_mut().for_each(|(_, own)| _ = own.names.remove(name));
-                    findings.extend(state.vps(id).filter(|vps| !vps.lost.names.contains(name)).map(|vps| {
-                        (Check::NameUntold, format!("{} has lost {name} without a word", vps.profile.name))
+                    findings.extend(state.server(id).filter(|server| !server.lost.names.contains(name)).map(|server| {
+                        (Check::NameUntold, format!("{} has lost {name} without a word", server.profile.name))
                     }));
                 }
                 continue;
             };
-            let (addresses, server, owner) = (addresses_of(vps), &vps.profile.name, &vps.profile.partition);
-            match before.filter(|(id, _)| *id == vps.id) {
+            let (addresses, server, owner) = (addresses_of(server_record), &server_record.profile.name, &server_record.profile.partition);
+            match before.filter(|(id, _)| *id == server_record.id) {
                 Some((_, former))
                     if former != *owner && ![&former, owner].iter().any(|own| *own == SYSTEM) =>
                 {
@@ -142,23 +142,23 @@ impl World {
     pub(super) fn check_names(&mut self) {
         let state = self.source.state();
         let untold =
-            state.servers().filter(|vps| vps.is_on && has_trunks(&vps.profile.options)).find_map(|vps| {
+            state.servers().filter(|server| server.is_on && has_trunks(&server.profile.options)).find_map(|server| {
                 let name = self
                     .judge
                     .grants
                     .servers
-                    .get(&vps.id)?
+                    .get(&server.id)?
                     .names
                     .iter()
                     .find(|own| state.certificate(own).is_none())?;
-                let is_told = self.alerts_about(vps).iter().any(|alert| {
+                let is_told = self.alerts_about(server).iter().any(|alert| {
                     AlertKind::of(alert) == Some(AlertKind::CertificateNameLost)
-                        && alert.subject.id == vps.id.to_string()
+                        && alert.subject.id == server.id.to_string()
                 });
                 (!is_told).then(|| {
                     format!(
                         "the certificate of {} is not renewed for {name}, without an alert",
-                        vps.profile.name
+                        server.profile.name
                     )
                 })
             });
@@ -177,15 +177,15 @@ impl World {
                         })
                 };
                 let named = state.dependents_of(host);
-                let vps = state.servers().find(|vps| {
-                    vps.is_on
-                        && vps.place.host != host
-                        && forwards_in(&vps.profile).any(|(at, _)| is_there(at))
-                        && named.iter().all(|(own, ..)| own.id != vps.id)
+                let server = state.servers().find(|server| {
+                    server.is_on
+                        && server.place.host != host
+                        && forwards_in(&server.profile).any(|(at, _)| is_there(at))
+                        && named.iter().all(|(own, ..)| own.id != server.id)
                 })?;
                 Some(format!(
                     "phones reach {} through h{host}, and its drain does not say so",
-                    vps.profile.name
+                    server.profile.name
                 ))
             });
         untold.into_iter().for_each(|detail| self.find(Check::DrainUntold, detail));

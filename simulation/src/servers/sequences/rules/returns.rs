@@ -2,7 +2,7 @@
 //! of its host, and a failover that the cluster has promised succeeds.
 
 use log_format::event::{JobKind, JobOutcome, Step};
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use projections::decide::Job;
 
 use super::DesiredPower;
@@ -11,7 +11,7 @@ use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 impl World {
-    pub(super) fn note_undeletion(&mut self, id: VpsId) {
+    pub(super) fn note_undeletion(&mut self, id: ServerId) {
         let server = (Side::Source, id);
         self.judge.deleted.remove(&server);
         self.judge.given_up.remove(&server);
@@ -20,7 +20,7 @@ impl World {
         }
         self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         // The end of a suspension starts it if it ran before that.
-        let desired_power = match self.vps(server).is_some_and(|vps| vps.is_on) {
+        let desired_power = match self.server(server).is_some_and(|server| server.is_on) {
             true => DesiredPower::On,
             false if self.is_suspended(server) => DesiredPower::Unknown,
             false => DesiredPower::Off,
@@ -29,7 +29,7 @@ impl World {
     }
 
     /// The end of a job at the source.
-    pub(super) fn check_return(&mut self, job: &Job, id: VpsId, outcome: &JobOutcome) {
+    pub(super) fn check_return(&mut self, job: &Job, id: ServerId, outcome: &JobOutcome) {
         let server = (Side::Source, id);
         if job.work == JobKind::Delete && job.result_of(Step::Snapshot).is_none() {
             self.judge.at_deletion.remove(&id);
@@ -52,7 +52,7 @@ impl World {
     }
 
     /// Only a fault that the cluster could not know of when it began a failover may make it fail.
-    fn check_promise(&mut self, job: &Job, id: VpsId) {
+    fn check_promise(&mut self, job: &Job, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
         let is_promised = 3 <= self.source.members().len() || self.source.follows(job.at.host);
         let Some(to) = job.work.target().filter(|_| is_promised) else { return };
@@ -71,7 +71,7 @@ impl World {
 
     pub(super) fn check_forwards(&mut self) {
         let hosts = &self.source.views.hosts;
-        let astray = self.source.state().forwards().find_map(|(vps, own)| {
+        let astray = self.source.state().forwards().find_map(|(server, own)| {
             let (host, address) = (own.host?, own.outside.address);
             let owner = self
                 .source
@@ -80,7 +80,7 @@ impl World {
                 .find(|host| hosts.get(*host).is_some_and(|row| row.addresses.contains(&address)));
             let is_wrong = owner.map_or(self.source.is_member(host), |owner| owner != host);
             is_wrong.then(|| {
-                format!("the forwards of {} lie at {address}, which h{host} has not", vps.profile.name)
+                format!("the forwards of {} lie at {address}, which h{host} has not", server.profile.name)
             })
         });
         astray.into_iter().for_each(|detail| self.find(Check::AddressChanged, detail));

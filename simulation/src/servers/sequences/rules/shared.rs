@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{Alert, HostFault, JobKind, JobOutcome, LeftoverKind, PoolRef};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::alerts::{AlertKind, findings};
 use projections::cluster_view::ClusterView;
 use projections::decide::Job;
@@ -21,9 +21,9 @@ impl World {
     }
 
     /// Judges a write that a guest of the source has acknowledged.
-    pub(super) fn follow_write(&mut self, (host, id): (HostId, VpsId), write: Write) {
-        let Some(vps) = self.vps((Side::Source, id)).filter(|vps| vps.place.host == host) else { return };
-        let before = match vps.place.pool == SHARED {
+    pub(super) fn follow_write(&mut self, (host, id): (HostId, ServerId), write: Write) {
+        let Some(server) = self.server((Side::Source, id)).filter(|server| server.place.host == host) else { return };
+        let before = match server.place.pool == SHARED {
             true => self.judge.in_ceph.insert(id, write),
             false => self.judge.in_ceph.remove(&id),
         };
@@ -36,7 +36,7 @@ impl World {
     }
 
     /// A person who names a point asks for its data. A rollback that fails may have brought it too.
-    pub(super) fn note_chosen_point(&mut self, job: &Job, id: VpsId, outcome: &JobOutcome) {
+    pub(super) fn note_chosen_point(&mut self, job: &Job, id: ServerId, outcome: &JobOutcome) {
         let is_taken_over = job.changes_host() && job.source_point().is_some() && !job.is_failover();
         if matches!(job.work, JobKind::Rollback { .. })
             || (is_taken_over && *outcome == JobOutcome::Completed)
@@ -67,7 +67,7 @@ impl World {
         }
     }
 
-    pub(super) fn check_cause_of_failover(&mut self, job: &Job, id: VpsId) {
+    pub(super) fn check_cause_of_failover(&mut self, job: &Job, id: ServerId) {
         let is_well = self.judge.troubled_at.get(&job.at.host).is_none_or(|at| *at + AFTERMATH < self.now);
         if job.is_failover() && job.at.pool == SHARED && is_well {
             self.find(
@@ -97,7 +97,7 @@ impl World {
         }
         for (id, what) in unnamed {
             let is_due = self.source.state().leftovers().any(|(own, _)| {
-                own.vps == id
+                own.server == id
                     && own.place.pool == SHARED
                     && !matches!(own.remains, LeftoverKind::Attachment(_))
             });
@@ -111,13 +111,13 @@ impl World {
 
     /// The servers that have left the shared pool, and whose images the log still names on a removed
     /// host.
-    pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<VpsId> {
+    pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<ServerId> {
         let state = self.source.state();
-        let points = state.points_in_pools().map(|point| (point.vps, &point.place));
-        let named = points.chain(state.leftovers().map(|(own, _)| (own.vps, &own.place)));
+        let points = state.points_in_pools().map(|point| (point.server, &point.place));
+        let named = points.chain(state.leftovers().map(|(own, _)| (own.server, &own.place)));
         let gone = named.filter(|(_, place)| place.pool == SHARED && !self.source.is_member(place.host));
         gone.map(|(id, _)| id)
-            .filter(|id| state.vps(*id).is_none_or(|vps| vps.place.pool != SHARED))
+            .filter(|id| state.server(*id).is_none_or(|server| server.place.pool != SHARED))
             .collect()
     }
 
@@ -140,10 +140,10 @@ impl World {
         }
     }
 
-    fn unnamed_in_image(&self, id: VpsId) -> Option<&'static str> {
+    fn unnamed_in_image(&self, id: ServerId) -> Option<&'static str> {
         let (state, store) = (self.source.state(), &self.source.site.ceph.store);
         let points = || state.points_of(id).iter().filter(|point| point.place.pool == SHARED);
-        let is_used = state.vps(id).is_some_and(|vps| vps.place.pool == SHARED);
+        let is_used = state.server(id).is_some_and(|server| server.place.pool == SHARED);
         let found = [
             ("the volume", !is_used && store.volume(id, SHARED).is_some()),
             (
@@ -167,17 +167,17 @@ impl World {
                 return Some(format!(
                     "h{host} keeps {:?} of {} in {}",
                     left.remains,
-                    name(left.vps),
+                    name(left.server),
                     left.place.pool
                 ));
             }
-            if let Some(vps) =
-                state.servers().find(|vps| vps.place == shared(host) && !engine.images.contains_key(&vps.id))
+            if let Some(server) =
+                state.servers().find(|server| server.place == shared(host) && !engine.images.contains_key(&server.id))
             {
-                return Some(format!("h{host} lacks the image of {}", name(vps.id)));
+                return Some(format!("h{host} lacks the image of {}", name(server.id)));
             }
-            let is_stray = |(id, pool): &&(VpsId, String)| {
-                state.vps(*id).is_none_or(|vps| vps.place.host != *host || vps.place.pool != *pool)
+            let is_stray = |(id, pool): &&(ServerId, String)| {
+                state.server(*id).is_none_or(|server| server.place.host != *host || server.place.pool != *pool)
             };
             let (id, pool) = engine.disk.volumes.keys().find(is_stray)?;
             Some(format!("h{host} keeps a volume of {} in {pool}", name(*id)))

@@ -26,7 +26,7 @@ impl World {
         self.judge.updates.insert(id, None);
         let state = self.source.state();
         let (job, engine) = (state.job(id)?, self.source.site.engines.get(&host)?);
-        let (vps, program) = (job.vps()?, state.update_of(job)?.program.clone());
+        let (server, program) = (job.server()?, state.update_of(job)?.program.clone());
         let JobKind::Update { batch, .. } = job.work else { return None };
         let begun = state
             .batch(batch)?
@@ -35,8 +35,8 @@ impl World {
             .filter(|own| self.judge.updates.contains_key(own))
             .count();
         let has_written =
-            engine.is_plugged_in(vps, self.now) && self.judge.guests.contains_key(&(Side::Source, host, vps));
-        let write = self.volume((Side::Source, vps), host).filter(|_| has_written);
+            engine.is_plugged_in(server, self.now) && self.judge.guests.contains_key(&(Side::Source, host, server));
+        let write = self.volume((Side::Source, server), host).filter(|_| has_written);
         self.judge.updates.insert(id, write);
         (program != "true" && 1 < begun)
             .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
@@ -55,7 +55,7 @@ impl World {
         let state = self.source.state();
         let job = state.job(id).filter(|job| job.has_done_no_harm())?;
         let JobKind::Update { batch, .. } = job.work else { return None };
-        let rollback = state.batch(batch)?.items.get(&job.vps()?)?.job.filter(|later| *later != id)?;
+        let rollback = state.batch(batch)?.items.get(&job.server()?)?.job.filter(|later| *later != id)?;
         let name = &state.job(rollback)?.subject.as_ref()?.name;
         let detail = format!("{name} is rolled back, although its command has changed nothing and it serves");
         self.find(Check::NeedlessRollback, detail);
@@ -65,11 +65,11 @@ impl World {
     fn judge_update(&mut self, id: JobId) -> Option<()> {
         let (state, write) = (self.source.state(), (*self.judge.updates.get(&id)?)?);
         let job = state.job(id).filter(|job| !job.has_done_no_harm())?;
-        let (JobKind::Update { batch, .. }, Some(vps)) = (&job.work, job.vps().and_then(|id| state.vps(id)))
+        let (JobKind::Update { batch, .. }, Some(server)) = (&job.work, job.server().and_then(|id| state.server(id)))
         else {
             return None;
         };
-        let is_untold = match &state.batch(*batch)?.items.get(&vps.id)?.state {
+        let is_untold = match &state.batch(*batch)?.items.get(&server.id)?.state {
             BatchItemState::Running(_) => return None,
             BatchItemState::Failed(problem) => !["could not be rolled back", "was cancelled"]
                 .iter()
@@ -77,9 +77,9 @@ impl World {
             BatchItemState::Done | BatchItemState::Cancelled | BatchItemState::Refused(..) => false,
         };
         let holds = self
-            .volume((Side::Source, vps.id), vps.place.host)
+            .volume((Side::Source, server.id), server.place.host)
             .is_some_and(|last| self.judge.writes.has(last, write));
-        let detail = format!("{} keeps what its failed update has written", vps.profile.name);
+        let detail = format!("{} keeps what its failed update has written", server.profile.name);
         self.judge.updates.insert(id, None);
         (is_untold && holds).then(|| self.find(Check::HalfUpdated, detail))
     }

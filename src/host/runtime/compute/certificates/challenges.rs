@@ -5,42 +5,42 @@ use anyhow::{Context, bail};
 use api::ports::GuestSession;
 use engine_protocol::session::{CertificateSession, Frame, SessionRequest};
 use futures_util::future::join_all;
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{Compute, AddressFailover, Vps};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{Compute, AddressFailover, Server};
 
 use super::one_line;
 use crate::runtime::compute::host::EngineHost;
 
 /// Where the names of a certificate may lead.
 pub(super) struct ChallengeTargets {
-    server: Option<(HostId, VpsId)>,
+    server: Option<(HostId, ServerId)>,
     /// The hosts that get the authority's requests before that server's does, or in its place.
     hosts: Vec<HostId>,
 }
 
 impl ChallengeTargets {
-    pub(super) fn of(compute: &Compute, server: Option<&Vps>) -> Self {
+    pub(super) fn of(compute: &Compute, server: Option<&Server>) -> Self {
         // The provider sends a route that nothing moves to a host that the cluster does not know.
-        let has_unknown_way = |vps: &Vps| {
-            let mut all = vps
+        let has_unknown_way = |server: &Server| {
+            let mut all = server
                 .profile
                 .addresses()
                 .map(|own| own.address)
-                .chain(vps.forwards().map(|own| own.outside.address));
+                .chain(server.forwards().map(|own| own.outside.address));
             all.any(|own| {
                 compute.network_with(own).is_some_and(|own| {
                     compute.routing_of(own).is_routed && compute.follows(own) == AddressFailover::No
                 })
             })
         };
-        let hosts = match server.filter(|vps| !has_unknown_way(vps)) {
-            Some(vps) => Vec::from_iter(vps.forwards().and_then(|own| compute.forwarding_host(own))),
+        let hosts = match server.filter(|server| !has_unknown_way(server)) {
+            Some(server) => Vec::from_iter(server.forwards().and_then(|own| compute.forwarding_host(own))),
             None => compute
                 .engine_hosts()
                 .filter(|host| !compute.is_away(*host) && compute.capabilities_of(*host).is_ok())
                 .collect(),
         };
-        Self { server: server.map(|vps| (vps.place.host, vps.id)), hosts }
+        Self { server: server.map(|server| (server.place.host, server.id)), hosts }
     }
 
     /// The host that makes the key and runs the hook.
@@ -96,12 +96,12 @@ impl<'a> Challenges<'a> {
 
     /// One place is enough, since the name may lead just there.
     async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
-        let of_server = self.targets.server.map(|(host, vps)| (host, Some(vps)));
+        let of_server = self.targets.server.map(|(host, server)| (host, Some(server)));
         let listeners = self.targets.hosts.iter().map(|host| (*host, None)).chain(of_server);
-        let listen = |(host, vps)| {
+        let listen = |(host, server)| {
             self.engines.open_session_at(
                 host,
-                SessionRequest::Certificate(CertificateSession::Http(vps, answers.clone())),
+                SessionRequest::Certificate(CertificateSession::Http(server, answers.clone())),
             )
         };
         let mut opened = join_all(listeners.map(listen)).await;

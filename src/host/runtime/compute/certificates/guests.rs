@@ -80,19 +80,19 @@ impl GuestCertificateTask {
         let (host, before, mut due) = (&self.engines.host, std::mem::take(&mut self.next_polls), Vec::new());
         let (views, now) = (host.views(), host.clocks.now().monotonic);
         let running = views.compute.certificates().filter(|own| own.is_running());
-        for (vps, issued) in running.filter_map(|own| own.server.zip(own.record.issued.as_ref())) {
-            if vps.place.host == host.identity.host {
-                let key = (issued.pem.key, vps.condition.1);
+        for (server, issued) in running.filter_map(|own| own.server.zip(own.record.issued.as_ref())) {
+            if server.place.host == host.identity.host {
+                let key = (issued.pem.key, server.condition.1);
                 let (at, _) = *self.next_polls.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());
-                due.extend((at <= now).then_some((at, vps, issued)));
+                due.extend((at <= now).then_some((at, server, issued)));
             }
         }
         due.sort_by_key(|(at, ..)| *at);
         let first = due.into_iter().take(MAX_AT_ONCE);
         first
-            .map(|(_, vps, issued)| Due {
-                subject: vps.subject(),
-                run: vps.condition.1,
+            .map(|(_, server, issued)| Due {
+                subject: server.subject(),
+                run: server.condition.1,
                 issued: issued.clone(),
             })
             .collect()

@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use api::ports::RunsOn;
 use engine_protocol::session::{CertificateSession, SessionRequest};
 use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject};
-use projections::decide::{CertificateCommand, ComputeCommand, Vps, foreign_name_text};
+use projections::decide::{CertificateCommand, ComputeCommand, Server, foreign_name_text};
 use tokio::time::timeout;
 
 use super::challenges::{ChallengeTargets, Challenges};
@@ -59,11 +59,11 @@ impl CertificateOrderTask {
         let (now, compute) = (self.0.host.clocks.now().wall, &self.0.host.views().compute);
         let own = compute.certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
-            own.server.is_some_and(|vps| compute.is_name_of_another(name, &vps.profile.partition))
+            own.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.partition))
         };
         Some(Due {
             account: compute.acme()?.clone(),
-            server: own.server.map(Vps::subject),
+            server: own.server.map(Server::subject),
             names: own.names.to_vec(),
             foreign_name: own.names.iter().find(is_foreign).cloned(),
             former: own.record.issued.clone(),

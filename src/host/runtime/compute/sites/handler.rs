@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
-use log_format::ids::{JobId, PairingId, RecoveryPointId, VpsId};
+use log_format::ids::{JobId, PairingId, RecoveryPointId, ServerId};
 use projections::decide::{
     FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text, site_feed_name,
 };
@@ -55,7 +55,7 @@ pub(crate) struct SiteHandler {
 
 /// A snapshot that a source wants back, of a server with this id here.
 struct WantedSnapshot {
-    vps: VpsId,
+    server: ServerId,
     point: RecoveryPointId,
     is_last: bool,
 }
@@ -174,8 +174,8 @@ impl SiteHandler {
             SiteRequest::Copy { manifest, store, keep } => {
                 FollowUp::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), permit)
             }
-            SiteRequest::Return { vps, point, is_last } => FollowUp::Send(
-                self.take_snapshot(site, WantedSnapshot { vps: site.other_id(vps), point, is_last }, stream)
+            SiteRequest::Return { server, point, is_last } => FollowUp::Send(
+                self.take_snapshot(site, WantedSnapshot { server: site.other_id(server), point, is_last }, stream)
                     .await?,
                 permit,
             ),
@@ -208,9 +208,9 @@ impl SiteHandler {
     async fn status(
         &self,
         site: &Site,
-        open: &[VpsId],
-        done: &[(VpsId, RecoveryPointId)],
-    ) -> Result<Vec<VpsId>, Problem> {
+        open: &[ServerId],
+        done: &[(ServerId, RecoveryPointId)],
+    ) -> Result<Vec<ServerId>, Problem> {
         let host = &self.engines.host;
         host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
         let open = Vec::from_iter(open.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
@@ -218,8 +218,8 @@ impl SiteHandler {
             Vec::from_iter(done.iter().take(MAX_FAILBACKS).map(|(id, last)| (site.other_id(*id), *last)));
         let has_work = || {
             let compute = &host.views().compute;
-            let mut stopped = compute.taken_from(&site.name).filter(|vps| !open.contains(&vps.id));
-            stopped.any(|vps| compute.source_server(vps.id).is_some_and(|own| own.returning.is_some()))
+            let mut stopped = compute.taken_from(&site.name).filter(|server| !open.contains(&server.id));
+            stopped.any(|server| compute.source_server(server.id).is_some_and(|own| own.returning.is_some()))
         };
         for _ in (0..=done.len()).take_while(|_| has_work()) {
             let (open, done) = (open.clone(), done.clone());
@@ -227,7 +227,7 @@ impl SiteHandler {
                 .report_remote(RemoteReport::Failbacks { site: site.name.clone(), open, done })
                 .await?;
         }
-        Ok(host.views().compute.taken_from(&site.name).map(|vps| site.other_id(vps.id)).collect())
+        Ok(host.views().compute.taken_from(&site.name).map(|server| site.other_id(server.id)).collect())
     }
 
     /// Records what the source tells of its servers, and lists those that it has taken over.
@@ -235,7 +235,7 @@ impl SiteHandler {
         &self,
         site: &Site,
         reported: Vec<ReportedServer>,
-    ) -> Result<Vec<(VpsId, bool)>, Problem> {
+    ) -> Result<Vec<(ServerId, bool)>, Problem> {
         let host = &self.engines.host;
         host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
         let changes = host.views().compute.unrecorded_from_source(&site.name, reported);
@@ -249,7 +249,7 @@ impl SiteHandler {
         let (compute, policy) = (&self.engines.host.views().compute, site.policy()?);
         let held = compute.servers_of_source(&site.name).flat_map(|(id, _)| compute.held_points(id, policy));
         let points = held.map(|(point, held_until)| PointAtSite {
-            vps: site.other_id(point.vps),
+            server: site.other_id(point.server),
             name: point.profile.name.clone(),
             id: point.id,
             taken_at: point.taken_at,
@@ -322,15 +322,15 @@ impl SiteHandler {
         let copy = found_copy(manifest, None).filter(|_| is_usable);
         let copy =
             copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
-        let copy = FoundRecoveryPoint { vps: site.other_id(copy.vps), ..copy };
-        drop(self.engines.report_lost_snapshots(copy.vps).await);
+        let copy = FoundRecoveryPoint { server: site.other_id(copy.server), ..copy };
+        drop(self.engines.report_lost_snapshots(copy.server).await);
         let offered =
             RemoteReport::Offered { site: site.name.clone(), copy: Box::new(copy.clone()), store, keep };
         self.engines.report_remote(offered).await?;
         let compute = &self.engines.host.views().compute;
-        let own = compute.source_server(copy.vps).ok_or_else(|| invalid("it has not recorded the offer"))?;
+        let own = compute.source_server(copy.server).ok_or_else(|| invalid("it has not recorded the offer"))?;
         let kept =
-            compute.points_from_site(copy.vps).find(|point| point.id == copy.point).map(|point| &point.place);
+            compute.points_from_site(copy.server).find(|point| point.id == copy.point).map(|point| &point.place);
         let expected =
             own.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, permit)| permit);
         let permit =
@@ -339,26 +339,26 @@ impl SiteHandler {
         let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
             (room, Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)))
         });
-        let request = transfer_of(Fence { vps: copy.vps, epoch: own.epoch }, copy.point, permit);
+        let request = transfer_of(Fence { server: copy.server, epoch: own.epoch }, copy.point, permit);
         let admission = Admission { request, limit, priority: Priority::Background };
         Ok(Offer { admission, copy, answers_sip: manifest.answers_sip, keep })
     }
 
     async fn keep_point(&self, site: &Site, offer: &Offer, arrival: Arrival) -> Result<(), Problem> {
-        let (vps, point, pool) = (offer.copy.vps, offer.copy.point, offer.admission.request.to_pool.clone());
-        let is_kept = self.engines.host.views().compute.points_from_site(vps).any(|own| own.id == point);
+        let (server, point, pool) = (offer.copy.server, offer.copy.point, offer.admission.request.to_pool.clone());
+        let is_kept = self.engines.host.views().compute.points_from_site(server).any(|own| own.id == point);
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and it must count all the same.
         if bytes == 0
             && !is_kept
             && let EngineResponse::Bytes(whole) =
-                self.engines.client.execute(EngineRequest::Measure { vps, pool, point }).await?
+                self.engines.client.execute(EngineRequest::Measure { server, pool, point }).await?
         {
             bytes = whole;
         }
-        let has_bypassed = self.engines.host.views().compute.point_bypassed_by(vps, arrival.base).is_some();
+        let has_bypassed = self.engines.host.views().compute.point_bypassed_by(server, arrival.base).is_some();
         if has_bypassed && !is_kept {
-            self.engines.report_remote(RemoteReport::BuiltOn(site.name.clone(), vps, arrival.base)).await?;
+            self.engines.report_remote(RemoteReport::BuiltOn(site.name.clone(), server, arrival.base)).await?;
         }
         let copy = Box::new(FoundRecoveryPoint { bytes: Some(bytes), ..offer.copy.clone() });
         let (site, answers_sip, keep) = (site.name.clone(), offer.answers_sip, offer.keep);
@@ -369,11 +369,11 @@ impl SiteHandler {
     async fn take_snapshot(
         &self,
         site: &Site,
-        WantedSnapshot { vps, point, is_last }: WantedSnapshot,
+        WantedSnapshot { server, point, is_last }: WantedSnapshot,
         stream: &mut RawStream,
     ) -> Result<TransferRequest, Problem> {
         self.require_own_host(site)?;
-        let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), vps, point, is_last };
+        let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), server, point, is_last };
         let (began, mut reported, mut asked) = (Instant::now(), Instant::now(), None);
         while began.elapsed() < SNAPSHOT_TIMEOUT {
             let revision = Some(self.engines.host.views().compute.revision());
@@ -382,9 +382,9 @@ impl SiteHandler {
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let own = compute.vps(vps).filter(|own| compute.point(vps, point, &own.place).is_some());
+                let own = compute.server(server).filter(|own| compute.point(server, point, &own.place).is_some());
                 if let Some(own) = own {
-                    return Ok(transfer_of(Fence { vps, epoch: own.epoch }, point, &own.place));
+                    return Ok(transfer_of(Fence { server, epoch: own.epoch }, point, &own.place));
                 }
             }
             if KEEP_ALIVE_INTERVAL <= reported.elapsed() {

@@ -9,7 +9,7 @@ use consensus::rt::pairing::{self, PairingKey};
 use engine_protocol::{Priority, TransferRequest};
 use engines::streams::{self, Admission};
 use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, Transfer};
-use log_format::ids::{PairingId, VpsId};
+use log_format::ids::{PairingId, ServerId};
 use projections::decide::{RemoteReport, ReportedServer};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
@@ -126,7 +126,7 @@ impl EngineHost {
         // So no recovery point arrives before its server's state.
         let reported = {
             let views = self.host.views();
-            views.compute.report_for_sites(&views.accounts, transfer.fence.vps)
+            views.compute.report_for_sites(&views.accounts, transfer.fence.server)
         };
         self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
@@ -142,7 +142,7 @@ impl EngineHost {
         is_last: bool,
     ) -> Result<Transfer, Problem> {
         let target = self.target(site).await?;
-        let wanted = SiteRequest::Return { vps: request.fence.vps, point: request.point, is_last };
+        let wanted = SiteRequest::Return { server: request.fence.server, point: request.point, is_last };
         let (stream, ()) = target.open(&wanted).await?;
         let (began, admission) =
             (Instant::now(), Admission { request, limit: None, priority: Priority::Usual });
@@ -162,16 +162,16 @@ impl EngineHost {
             (compute.failbacks_from(site), compute.returned_from(site))
         };
         let question = SiteRequest::Status { open, done: done.clone() };
-        let taken_over = async { self.target(site).await?.ask::<Vec<VpsId>>(&question).await }.await;
+        let taken_over = async { self.target(site).await?.ask::<Vec<ServerId>>(&question).await }.await;
         let problem = taken_over.as_ref().err().cloned();
         let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
-            let is_own = |id: &VpsId| compute.vps(*id).is_some() || compute.returns_as_itself(*id);
+            let is_own = |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
             let own = taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
             let is_quiet = own == Ok(Vec::new())
                 && done.is_empty()
                 && compute.site(site).is_some_and(|state| state.problem.is_none())
-                && compute.servers().all(|vps| compute.taken_over_by(vps.id).is_none());
+                && compute.servers().all(|server| compute.taken_over_by(server.id).is_none());
             (own, !is_quiet)
         };
         if has_changed {
@@ -190,7 +190,7 @@ impl EngineHost {
         &self,
         site: &str,
         servers: Vec<ReportedServer>,
-    ) -> Result<Vec<(VpsId, bool)>, Problem> {
+    ) -> Result<Vec<(ServerId, bool)>, Problem> {
         self.target(site).await?.ask(&SiteRequest::Servers(servers)).await
     }
 
@@ -198,7 +198,7 @@ impl EngineHost {
     async fn follow_power_at_site(&self, site: &str) {
         let has_any = {
             let compute = &self.host.views().compute;
-            compute.servers().any(|vps| compute.taken_over_by(vps.id).is_some_and(|away| away.site == site))
+            compute.servers().any(|server| compute.taken_over_by(server.id).is_some_and(|away| away.site == site))
         };
         let servers =
             if has_any { self.notify_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use projections::decide::HostState;
 use tokio::task::spawn_blocking;
 
@@ -32,7 +32,7 @@ pub(crate) struct HandoverTask {
     /// The revision of the servers' state at the last look, and when the next one is due.
     last_poll: (u64, Duration),
     /// The servers that the log had at the last look.
-    known: BTreeSet<VpsId>,
+    known: BTreeSet<ServerId>,
     next_tidying: Duration,
     problem: Option<String>,
 }
@@ -96,7 +96,7 @@ impl HandoverTask {
         let mut outcomes = Vec::new();
         if !arrived.is_empty() {
             let note =
-                |stores: &Stores, (vps, former)| stores.note_arrival(vps, former).and(stores.cut_calls(vps));
+                |stores: &Stores, (server, former)| stores.note_arrival(server, former).and(stores.cut_calls(server));
             outcomes = self
                 .with_stores(move |stores| arrived.into_iter().map(|own| note(stores, own)).collect())
                 .await;
@@ -125,7 +125,7 @@ impl HandoverTask {
     async fn exchange(
         &self,
         other: HostId,
-        phones: Vec<VpsId>,
+        phones: Vec<ServerId>,
         file_selections: Vec<FileSelection>,
         now: Duration,
     ) -> (bool, Vec<io::Result<()>>) {
@@ -139,12 +139,12 @@ impl HandoverTask {
                 return (false, outcomes);
             };
             has_more |= !response.is_empty() && response.len() < file_selections.len();
-            for (file_selection, response) in file_selections.into_iter().zip(&response).filter(|(file_selection, response)| file_selection.vps == response.vps) {
+            for (file_selection, response) in file_selections.into_iter().zip(&response).filter(|(file_selection, response)| file_selection.server == response.server) {
                 let is_own =
-                    stores.host.views().compute.vps(file_selection.vps).is_some_and(|vps| vps.place.host == this);
+                    stores.host.views().compute.server(file_selection.server).is_some_and(|server| server.place.host == this);
                 let stored = stores
                     .take(other, response)
-                    .and_then(|()| if is_own { stores.cut_calls(file_selection.vps) } else { Ok(()) });
+                    .and_then(|()| if is_own { stores.cut_calls(file_selection.server) } else { Ok(()) });
                 has_more |= lock(&stores.copies).note(this, file_selection, stored.is_ok().then_some(response), now);
                 outcomes.push(stored);
             }
@@ -157,20 +157,20 @@ impl HandoverTask {
         let (host, cluster) = (&self.stores.host, self.stores.host.cluster());
         let servers = {
             let compute = &host.views().compute;
-            let can_return = compute.kept_servers().map(|kept| &kept.vps);
-            BTreeSet::from_iter(compute.servers().chain(can_return).map(|vps| vps.id))
+            let can_return = compute.kept_servers().map(|kept| &kept.server);
+            BTreeSet::from_iter(compute.servers().chain(can_return).map(|server| server.id))
         };
         let known = std::mem::replace(&mut self.known, servers.clone());
         let knows_all =
             self.next_tidying <= now && cluster.leader.is_some() && cluster.applied == cluster.commit;
         if knows_all || !known.is_subset(&servers) {
             self.next_tidying = if knows_all { now + TIDY_INTERVAL } else { self.next_tidying };
-            let is_gone = move |id: &VpsId| !servers.contains(id) && (knows_all || known.contains(id));
+            let is_gone = move |id: &ServerId| !servers.contains(id) && (knows_all || known.contains(id));
             self.with_stores(move |stores| {
                 let mut store = stores.metrics.store();
                 for id in store.servers().into_iter().filter(is_gone) {
                     if let Err(error) = store.remove(id) {
-                        tracing::warn!(%error, vps = %id, "remove the history of a server");
+                        tracing::warn!(%error, "vps" = %id, "remove the history of a server");
                     }
                 }
             })

@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use log_format::ids::HostId;
-use projections::decide::{Compute, Vps};
+use projections::decide::{Compute, Server};
 
 /// The time between two questions about a server that is replicated to this host.
 const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
@@ -14,33 +14,33 @@ const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
 const SHARING_COPY_HOLDERS: usize = 2;
 
 /// The other host that has a server or has had it last, unless that is away.
-pub(super) fn source(compute: &Compute, this: HostId, vps: &Vps) -> Option<HostId> {
-    let place = if vps.place.host == this { vps.former_place.as_ref()? } else { &vps.place };
+pub(super) fn source(compute: &Compute, this: HostId, server: &Server) -> Option<HostId> {
+    let place = if server.place.host == this { server.former_place.as_ref()? } else { &server.place };
     Some(place.host).filter(|host| *host != this && !compute.is_away(*host))
 }
 
 /// How often this host asks about another's server; `None`: that server cannot come here.
-pub(super) fn interval(compute: &Compute, this: HostId, vps: &Vps) -> Option<Duration> {
-    let mut moves = compute.open_jobs().filter(|job| job.vps() == Some(vps.id) && job.changes_host());
-    if vps.place.host == this {
+pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Option<Duration> {
+    let mut moves = compute.open_jobs().filter(|job| job.server() == Some(server.id) && job.changes_host());
+    if server.place.host == this {
         None
     } else if moves.any(|job| job.work.target().is_some_and(|to| to.host == this)) {
         Some(ASK_INTERVAL_DURING_MOVE)
     } else {
-        compute.recoveries(vps).any(|own| own.host == this).then_some(ASK_INTERVAL)
+        compute.recoveries(server).any(|own| own.host == this).then_some(ASK_INTERVAL)
     }
 }
 
 /// Whether a host keeps copies of the files of another's server.
-pub(super) fn is_copy_holder(compute: &Compute, host: HostId, vps: &Vps) -> bool {
+pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -> bool {
     // Each server has its own order of the hosts, so that all share the copies.
     let rank = |host: HostId| {
         let mut hasher = DefaultHasher::new();
-        (vps.id, host).hash(&mut hasher);
+        (server.id, host).hash(&mut hasher);
         hasher.finish()
     };
-    let sharing = || compute.sharing_hosts(vps).map(|own| own.host);
-    match interval(compute, host, vps) {
+    let sharing = || compute.sharing_hosts(server).map(|own| own.host);
+    match interval(compute, host, server) {
         Some(ASK_INTERVAL) if sharing().any(|own| own == host) => {
             sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_COPY_HOLDERS
         }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use calls::{MissingCalls, Part};
 use data_encoding::BASE64;
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::RecordedSystem;
 
@@ -41,8 +41,8 @@ const fn micros(at: Timestamp) -> u64 {
 }
 
 impl Stores {
-    fn settings(&self, vps: VpsId) -> Option<RecordingSettings> {
-        RecordingSettings::of(&self.host.views(), RecordedSystem::Server(vps))
+    fn settings(&self, server: ServerId) -> Option<RecordingSettings> {
+        RecordingSettings::of(&self.host.views(), RecordedSystem::Server(server))
     }
 
     fn is_lost(&self, host: HostId) -> bool {
@@ -51,21 +51,21 @@ impl Stores {
     }
 
     /// Whether a server is the asker's, and this host need not keep its history.
-    fn is_needless(&self, vps: VpsId, requester: HostId) -> bool {
+    fn is_needless(&self, server: ServerId, requester: HostId) -> bool {
         let compute = &self.host.views().compute;
-        let is_kept = |vps| is_copy_holder(compute, self.host.identity.host, vps);
-        compute.vps(vps).is_some_and(|vps| vps.place.host == requester && !is_kept(vps))
+        let is_kept = |server| is_copy_holder(compute, self.host.identity.host, server);
+        compute.server(server).is_some_and(|server| server.place.host == requester && !is_kept(server))
     }
 
     /// The questions for the first of these wishes.
     pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
         let (now, mut bytes) = (self.host.clocks.now().wall, 0);
         let ask = |file_selection: &FileSelection| FilesRequest {
-            vps: file_selection.vps,
-            calls: self.settings(file_selection.vps).filter(|_| file_selection.calls).and_then(|settings| {
+            server: file_selection.server,
+            calls: self.settings(file_selection.server).filter(|_| file_selection.calls).and_then(|settings| {
                 Some(self.sensors.calls.store().as_ref()?.held(&settings.folder, settings.retention, now))
             }),
-            metrics: file_selection.metrics.then(|| self.metrics.store().read(file_selection.vps).gaps(now)),
+            metrics: file_selection.metrics.then(|| self.metrics.store().read(file_selection.server).gaps(now)),
         };
         let fits = |asked: &FilesRequest| {
             bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
@@ -82,14 +82,14 @@ impl Stores {
                 break;
             }
             let mut response =
-                self.respond_with_calls(asked, &mut room).unwrap_or(FilesResponse { vps: asked.vps, ..FilesResponse::default() });
+                self.respond_with_calls(asked, &mut room).unwrap_or(FilesResponse { server: asked.server, ..FilesResponse::default() });
             if let Some(gaps) = &asked.metrics {
                 let (now, mut store) = (self.host.clocks.now().wall, self.metrics.store());
                 let has_changed;
-                (response.metrics, has_changed) = store.read(asked.vps).history(gaps, now);
+                (response.metrics, has_changed) = store.read(asked.server).history(gaps, now);
                 (response.has_changes, histories) = (response.has_changes || has_changed, histories + usize::from(has_changed));
-                if !has_changed && self.is_needless(asked.vps, requester) {
-                    let _goes_with_its_server_otherwise = store.remove(asked.vps);
+                if !has_changed && self.is_needless(asked.server, requester) {
+                    let _goes_with_its_server_otherwise = store.remove(asked.server);
                 }
             }
             all.push(response);
@@ -98,14 +98,14 @@ impl Stores {
     }
 
     /// `None` if this host does not know the server yet, or cannot read its calls.
-    fn respond_with_calls(&self, FilesRequest { vps, calls, .. }: &FilesRequest, room: &mut usize) -> Option<FilesResponse> {
-        let (this, RecordingSettings { folder, .. }) = (self.host.identity.host, self.settings(*vps)?);
-        let is_own = self.host.views().compute.vps(*vps)?.place.host == this;
-        let remembered = lock(&self.copies).copied(*vps);
+    fn respond_with_calls(&self, FilesRequest { server, calls, .. }: &FilesRequest, room: &mut usize) -> Option<FilesResponse> {
+        let (this, RecordingSettings { folder, .. }) = (self.host.identity.host, self.settings(*server)?);
+        let is_own = self.host.views().compute.server(*server)?.place.host == this;
+        let remembered = lock(&self.copies).copied(*server);
         let store = self.sensors.calls.store();
         let store = store.as_ref()?;
         let recordings = self.sensors.calls.recordings();
-        let recording = recordings.systems.get(&RecordedSystem::Server(*vps));
+        let recording = recordings.systems.get(&RecordedSystem::Server(*server));
         let (has_let_go, open_since) = (
             !is_own && recording.is_none(),
             recording.and_then(|own| own.ledger.oldest_announced()).map_or(0, micros),
@@ -114,7 +114,7 @@ impl Stores {
         let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
         let own = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
         Some(FilesResponse {
-            vps: *vps,
+            server: *server,
             revision: store.revision(&folder),
             has_changes: !parts.is_empty(),
             is_whole: *room != 0,
@@ -133,11 +133,11 @@ impl Stores {
     /// Stores what a host has told.
     pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
         let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
-        let Some(settings) = self.settings(response.vps) else { return Ok(()) };
+        let Some(settings) = self.settings(response.server) else { return Ok(()) };
         if !response.metrics.is_empty() {
-            self.metrics.store().merge(response.vps, &response.metrics, now)?;
+            self.metrics.store().merge(response.server, &response.metrics, now)?;
         }
-        let owner = self.host.views().compute.vps(response.vps).map(|vps| vps.place.host);
+        let owner = self.host.views().compute.server(response.server).map(|server| server.place.host);
         let lost =
             Vec::from_iter(response.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
         let mut store = self.sensors.calls.store();
@@ -170,19 +170,19 @@ impl Stores {
     }
 
     /// Notes that a server has come, whose last calls only its former host has.
-    pub(super) fn note_arrival(&self, vps: VpsId, former: HostId) -> io::Result<()> {
-        let copied = lock(&self.copies).copied(vps).filter(|copied| copied.host == former);
+    pub(super) fn note_arrival(&self, server: ServerId, former: HostId) -> io::Result<()> {
+        let copied = lock(&self.copies).copied(server).filter(|copied| copied.host == former);
         let (since, open_since) = copied.map(|own| (own.until, own.open_since)).unwrap_or_default();
         let missing_calls = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
-        match (self.settings(vps).filter(RecordingSettings::keeps_calls), self.sensors.calls.store().as_mut()) {
+        match (self.settings(server).filter(RecordingSettings::keeps_calls), self.sensors.calls.store().as_mut()) {
             (Some(settings), Some(store)) => store.change_gaps(&settings.folder, |lacks| lacks.push(missing_calls)),
             _ => Ok(()),
         }
     }
 
     /// Records the calls that a server of this host had on a lost one as cut.
-    pub(super) fn cut_calls(&self, vps: VpsId) -> io::Result<()> {
-        let (settings, mut store) = (self.settings(vps), self.sensors.calls.store());
+    pub(super) fn cut_calls(&self, server: ServerId) -> io::Result<()> {
+        let (settings, mut store) = (self.settings(server), self.sensors.calls.store());
         let Some((settings, store)) = settings.zip(store.as_mut()) else { return Ok(()) };
         let lost = Vec::from_iter(
             store.gaps(&settings.folder).iter().map(|missing_calls| missing_calls.host).filter(|host| self.is_lost(*host)),

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{Compute, Vps};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{Compute, Server};
 
 use super::copy_holders::{interval, is_copy_holder};
 use super::messages::{Copied, FilesResponse};
@@ -22,7 +22,7 @@ const MAX_COMPARED: usize = 64;
 #[derive(Clone, Copy)]
 pub(super) struct FileSelection {
     pub(super) host: HostId,
-    pub(super) vps: VpsId,
+    pub(super) server: ServerId,
     pub(super) calls: bool,
     pub(super) metrics: bool,
 }
@@ -44,25 +44,25 @@ struct SyncState {
 #[derive(Default)]
 pub(super) struct Copies {
     /// The host of each server at the last look, and what was fetched since it is there.
-    servers: BTreeMap<VpsId, (HostId, BTreeMap<HostId, SyncState>)>,
-    copied: BTreeMap<VpsId, Copied>,
+    servers: BTreeMap<ServerId, (HostId, BTreeMap<HostId, SyncState>)>,
+    copied: BTreeMap<ServerId, Copied>,
 }
 
 impl Copies {
-    pub(super) fn copied(&self, vps: VpsId) -> Option<Copied> {
-        self.copied.get(&vps).copied()
+    pub(super) fn copied(&self, server: ServerId) -> Option<Copied> {
+        self.copied.get(&server).copied()
     }
 
     /// Returns the servers that have come to this host, each with its former one.
-    pub(super) fn poll(&mut self, compute: &Compute, this: HostId) -> Vec<(VpsId, HostId)> {
-        self.servers.retain(|id, _| compute.vps(*id).is_some());
-        self.copied.retain(|id, _| compute.vps(*id).is_some());
+    pub(super) fn poll(&mut self, compute: &Compute, this: HostId) -> Vec<(ServerId, HostId)> {
+        self.servers.retain(|id, _| compute.server(*id).is_some());
+        self.copied.retain(|id, _| compute.server(*id).is_some());
         let mut arrived = Vec::new();
-        for vps in compute.servers() {
-            let known = self.servers.entry(vps.id).or_insert_with(|| (vps.place.host, BTreeMap::new()));
-            if known.0 != vps.place.host {
-                let (former, _) = std::mem::replace(known, (vps.place.host, BTreeMap::new()));
-                arrived.extend((vps.place.host == this).then_some((vps.id, former)));
+        for server in compute.servers() {
+            let known = self.servers.entry(server.id).or_insert_with(|| (server.place.host, BTreeMap::new()));
+            if known.0 != server.place.host {
+                let (former, _) = std::mem::replace(known, (server.place.host, BTreeMap::new()));
+                arrived.extend((server.place.host == this).then_some((server.id, former)));
             }
         }
         arrived
@@ -77,25 +77,25 @@ impl Copies {
         now: Duration,
     ) -> BTreeMap<HostId, Vec<FileSelection>> {
         let (mut due, new) = (Vec::new(), SyncState::default());
-        for vps in compute.servers() {
-            let is_own = vps.place.host == this;
+        for server in compute.servers() {
+            let is_own = server.place.host == this;
             let is_asked = |host: &&HostId| {
                 if is_own {
-                    vps.former_place.is_some()
+                    server.former_place.is_some()
                 } else {
-                    **host == vps.place.host && is_copy_holder(compute, this, vps)
+                    **host == server.place.host && is_copy_holder(compute, this, server)
                 }
             };
             for host in others.iter().filter(is_asked) {
-                let link = self.servers.get(&vps.id).and_then(|(_, links)| links.get(host)).unwrap_or(&new);
+                let link = self.servers.get(&server.id).and_then(|(_, links)| links.get(host)).unwrap_or(&new);
                 let is_over = |last: Option<Duration>, pause| last.is_none_or(|at| at + pause <= now);
                 let file_selection = FileSelection {
                     host: *host,
-                    vps: vps.id,
+                    server: server.id,
                     calls: is_own || link.revision.is_none(),
                     metrics: is_own || is_over(link.metrics_at, METRICS_INTERVAL),
                 };
-                let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, vps, link.tries));
+                let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, server, link.tries));
                 due.extend((is_due && !link.is_settled).then_some((link.asked_at, file_selection)));
             }
         }
@@ -112,7 +112,7 @@ impl Copies {
     /// Notes the answer to a wish of this time; `None`: there was none, or it could not be stored.
     /// Returns whether that host has more right now.
     pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, response: Option<&FilesResponse>, now: Duration) -> bool {
-        let Some((owner, links)) = self.servers.get_mut(&file_selection.vps) else { return false };
+        let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else { return false };
         let (from, link) = (file_selection.host, links.entry(file_selection.host).or_default());
         (link.asked_at, link.tries, link.has_more) = (Some(now), link.tries.saturating_add(1), false);
         let Some(response) = response else { return false };
@@ -126,16 +126,16 @@ impl Copies {
         } else {
             link.has_more = !is_current && (response.has_changes || !file_selection.calls);
             self.copied
-                .extend(response.copied.filter(|own| is_current && own.host == from).map(|own| (file_selection.vps, own)));
+                .extend(response.copied.filter(|own| is_current && own.host == from).map(|own| (file_selection.server, own)));
         }
         link.has_more
     }
 }
 
 /// The time from one question about a server to the next.
-fn pause(compute: &Compute, this: HostId, vps: &Vps, tries: u32) -> Duration {
-    match interval(compute, this, vps) {
-        Some(interval) if vps.is_on => interval,
+fn pause(compute: &Compute, this: HostId, server: &Server, tries: u32) -> Duration {
+    match interval(compute, this, server) {
+        Some(interval) if server.is_on => interval,
         Some(_) => STOPPED_INTERVAL,
         None => (RETRIES[0] * 2_u32.pow(tries.clamp(1, 10) - 1)).min(RETRIES[1]),
     }

@@ -1,7 +1,7 @@
 //! The question about a server's files, and its answer.
 
 use calls::{Held, MissingCalls, Part};
-use log_format::ids::{HostId, VpsId};
+use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::runtime::resource_metrics::ring::{Gaps, History};
@@ -9,7 +9,8 @@ use crate::runtime::resource_metrics::ring::{Gaps, History};
 /// What a host has of a server's files.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct FilesRequest {
-    pub(super) vps: VpsId,
+    #[serde(rename = "vps")]
+    pub(super) server: ServerId,
     /// `None` if it only wants to know whether they have changed.
     pub(super) calls: Option<Held>,
     /// `None` if it wants none now.
@@ -21,7 +22,8 @@ pub(crate) struct FilesRequest {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct FilesResponse {
-    pub(super) vps: VpsId,
+    #[serde(rename = "vps")]
+    pub(super) server: ServerId,
     /// Whose the calls are. The two hosts may differ on that for a moment.
     pub(super) partition: String,
     pub(super) revision: u64,

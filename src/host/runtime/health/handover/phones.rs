@@ -10,8 +10,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use data_encoding::BASE64;
-use log_format::ids::{HostId, VpsId};
-use projections::decide::{Compute, Vps};
+use log_format::ids::{HostId, ServerId};
+use projections::decide::{Compute, Server};
 
 use super::copy_holders::{interval, source};
 use crate::runtime::handle::HostHandle;
@@ -31,22 +31,22 @@ const MAX_ANSWER_BYTES: usize = 700_000;
 const MAX_KEPT_BYTES: usize = 64 << 20;
 
 /// A server, and what is known of it in Base64; empty if that is nothing, or too much.
-pub(crate) type Exported = (VpsId, String);
+pub(crate) type Exported = (ServerId, String);
 
 /// What this host knows of the first of these servers. One that its log lacks yet gets no answer.
 pub(crate) fn export(
     host: &HostHandle,
     phone_states: &Mutex<PhoneStateCache>,
     sensors: &SensorState,
-    servers: &[VpsId],
+    servers: &[ServerId],
 ) -> Vec<Exported> {
     let (mut room, mut answer) = (MAX_ANSWER_BYTES, Vec::new());
     for id in servers {
         let (addresses, left) = {
             let compute = &host.views().compute;
-            let Some(vps) = compute.vps(*id) else { continue };
-            let may_inherit = vps.place.host != host.identity.host && vps.former_place.is_none();
-            (addresses_of(vps), may_inherit.then(|| lock(phone_states).left_to(compute, vps)).flatten())
+            let Some(server) = compute.server(*id) else { continue };
+            let may_inherit = server.place.host != host.identity.host && server.former_place.is_none();
+            (addresses_of(server), may_inherit.then(|| lock(phone_states).left_to(compute, server)).flatten())
         };
         let bytes =
             left.or_else(|| sensors.export(&addresses)).filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
@@ -74,49 +74,49 @@ struct CachedState {
 /// What other hosts have told of the servers that could come here.
 #[derive(Default)]
 pub(crate) struct PhoneStateCache {
-    kept: BTreeMap<VpsId, CachedState>,
+    kept: BTreeMap<ServerId, CachedState>,
     /// This host's servers at the last look; `None` before the first.
-    own: Option<BTreeSet<VpsId>>,
+    own: Option<BTreeSet<ServerId>>,
 }
 
 impl PhoneStateCache {
     /// Notes the servers that have come, and forgets those that cannot come any more.
     pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
-        let here = || compute.servers().filter(|vps| vps.place.host == this);
-        let is_new = |vps: &&Vps| self.own.as_ref().is_some_and(|own| !own.contains(&vps.id));
-        for vps in Vec::from_iter(here().filter(is_new)) {
+        let here = || compute.servers().filter(|server| server.place.host == this);
+        let is_new = |server: &&Server| self.own.as_ref().is_some_and(|own| !own.contains(&server.id));
+        for server in Vec::from_iter(here().filter(is_new)) {
             let arrived_at = Some(now);
-            if vps.former_place.is_some() {
-                self.kept.entry(vps.id).or_default().arrived_at = arrived_at;
-            } else if vps.is_restored() || self.kept.contains_key(&vps.id) {
-                let kept = match self.left_to(compute, vps) {
+            if server.former_place.is_some() {
+                self.kept.entry(server.id).or_default().arrived_at = arrived_at;
+            } else if server.is_restored() || self.kept.contains_key(&server.id) {
+                let kept = match self.left_to(compute, server) {
                     Some(bytes) => CachedState { asked_at: arrived_at, bytes, ..CachedState::default() },
                     None => CachedState { tried: Some(BTreeSet::new()), ..CachedState::default() },
                 };
-                self.kept.insert(vps.id, CachedState { arrived_at, ..kept });
+                self.kept.insert(server.id, CachedState { arrived_at, ..kept });
             }
         }
-        self.own = Some(here().map(|vps| vps.id).collect());
+        self.own = Some(here().map(|server| server.id).collect());
         self.kept.retain(|id, kept| {
-            let Some(vps) = compute.vps(*id) else {
+            let Some(server) = compute.server(*id) else {
                 kept.arrived_at = None;
                 return !kept.bytes.is_empty() && now < *kept.removed_at.get_or_insert(now) + REMOVED_LASTS;
             };
-            (kept.removed_at, kept.addresses) = (None, addresses_of(vps));
-            if vps.place.host != this {
+            (kept.removed_at, kept.addresses) = (None, addresses_of(server));
+            if server.place.host != this {
                 (kept.arrived_at, kept.tried) = (None, None);
             }
-            kept.arrived_at.is_some() || interval(compute, this, vps).is_some()
+            kept.arrived_at.is_some() || interval(compute, this, server).is_some()
         });
     }
 
     /// The newest knowledge of a removed server that had one of this server's addresses.
-    fn left_to(&self, compute: &Compute, vps: &Vps) -> Option<Vec<u8>> {
-        let addresses = addresses_of(vps);
-        let is_left = |(id, kept): &(&VpsId, &CachedState)| {
+    fn left_to(&self, compute: &Compute, server: &Server) -> Option<Vec<u8>> {
+        let addresses = addresses_of(server);
+        let is_left = |(id, kept): &(&ServerId, &CachedState)| {
             !kept.bytes.is_empty()
                 && kept.addresses.iter().any(|address| addresses.contains(address))
-                && (kept.removed_at.is_some() || compute.vps(**id).is_none())
+                && (kept.removed_at.is_some() || compute.server(**id).is_none())
         };
         self.kept
             .iter()
@@ -131,9 +131,9 @@ impl PhoneStateCache {
         compute: &Compute,
         this: HostId,
         now: Duration,
-    ) -> Vec<(VpsId, Vec<u8>)> {
+    ) -> Vec<(ServerId, Vec<u8>)> {
         self.poll(compute, this, now);
-        let is_complete = |id: &VpsId, kept: &mut CachedState| {
+        let is_complete = |id: &ServerId, kept: &mut CachedState| {
             kept.arrived_at
                 .is_some_and(|at| Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now)
         };
@@ -141,7 +141,7 @@ impl PhoneStateCache {
     }
 
     /// Whether a server has come, and what is known of it has not.
-    pub(crate) fn awaits(&self, id: VpsId) -> bool {
+    pub(crate) fn awaits(&self, id: ServerId) -> bool {
         self.kept.get(&id).is_some_and(|kept| kept.arrived_at.is_some())
     }
 
@@ -153,7 +153,7 @@ impl PhoneStateCache {
         this: HostId,
         others: &[HostId],
         now: Duration,
-    ) -> BTreeMap<HostId, Vec<VpsId>> {
+    ) -> BTreeMap<HostId, Vec<ServerId>> {
         let mut by_host = BTreeMap::<_, Vec<_>>::new();
         for (id, kept) in &mut self.kept {
             let Some(tried) = &kept.tried else { continue };
@@ -161,15 +161,15 @@ impl PhoneStateCache {
             kept.asked_at = untried.peek().is_none().then_some(now);
             untried.for_each(|host| by_host.entry(*host).or_default().push(*id));
         }
-        let asked_at = |vps: &Vps| self.kept.get(&vps.id).and_then(|kept| kept.asked_at);
-        let is_due = |vps: &&Vps| {
-            let is_old = |pause| asked_at(vps).is_none_or(|at| at + pause <= now);
-            self.awaits(vps.id) || (vps.is_on && interval(compute, this, vps).is_some_and(is_old))
+        let asked_at = |server: &Server| self.kept.get(&server.id).and_then(|kept| kept.asked_at);
+        let is_due = |server: &&Server| {
+            let is_old = |pause| asked_at(server).is_none_or(|at| at + pause <= now);
+            self.awaits(server.id) || (server.is_on && interval(compute, this, server).is_some_and(is_old))
         };
         let mut due = Vec::from_iter(compute.servers().filter(is_due));
-        due.sort_by_key(|vps| (!self.awaits(vps.id), asked_at(vps)));
-        for (host, vps) in due.into_iter().filter_map(|vps| Some((source(compute, this, vps)?, vps))) {
-            by_host.entry(host).or_default().push(vps.id);
+        due.sort_by_key(|server| (!self.awaits(server.id), asked_at(server)));
+        for (host, server) in due.into_iter().filter_map(|server| Some((source(compute, this, server)?, server))) {
+            by_host.entry(host).or_default().push(server.id);
         }
         by_host
     }
@@ -197,11 +197,11 @@ impl PhoneStateCache {
 }
 
 /// How long a server that has come waits for the last answer.
-fn timeout(compute: &Compute, this: HostId, id: VpsId) -> Duration {
+fn timeout(compute: &Compute, this: HostId, id: ServerId) -> Duration {
     let arrival = compute.last_move_of(id);
-    let Some(vps) = compute.vps(id) else { return Duration::ZERO };
-    match source(compute, this, vps) {
-        None if vps.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
+    let Some(server) = compute.server(id) else { return Duration::ZERO };
+    match source(compute, this, server) {
+        None if server.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
         None => Duration::ZERO,
         Some(_) if arrival.is_some_and(|job| job.has_switched()) => ANSWER_OF_A_BUSY_HOST_TAKES,
         Some(_) => LAST_ANSWER_TAKES,

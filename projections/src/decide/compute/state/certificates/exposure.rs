@@ -8,7 +8,7 @@ use log_format::event::{
     CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature, JobKind,
     KeysExposed, RecoveryPoint, Subject,
 };
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -72,15 +72,15 @@ impl Certificates {
         });
     }
 
-    fn placed_in(&self, vps: VpsId) -> &[Placed] {
-        self.placed.get(&vps).map_or(&[], Vec::as_slice)
+    fn placed_in(&self, server: ServerId) -> &[Placed] {
+        self.placed.get(&server).map_or(&[], Vec::as_slice)
     }
 }
 
 impl Compute {
     /// Whether the log has the public part of a server's certificate, and no end of it.
-    pub(in crate::decide::compute) fn has_noted(&self, vps: VpsId, serial: &str) -> bool {
-        self.certificates.placed_in(vps).iter().any(|placed| placed.noted.serial == serial)
+    pub(in crate::decide::compute) fn has_noted(&self, server: ServerId, serial: &str) -> bool {
+        self.certificates.placed_in(server).iter().any(|placed| placed.noted.serial == serial)
     }
 
     /// A server's present certificate whose public part the log still lacks.
@@ -89,9 +89,9 @@ impl Compute {
             return None;
         }
         self.certificates().find_map(|certificate| {
-            let (vps, issued) = certificate.server.zip(certificate.record.issued.as_ref())?;
+            let (server, issued) = certificate.server.zip(certificate.record.issued.as_ref())?;
             let is_due = now < issued.expires_at && certificate.record.noted.as_ref() != Some(&issued.serial);
-            is_due.then(|| (vps.subject(), issued))
+            is_due.then(|| (server.subject(), issued))
         })
     }
 
@@ -106,9 +106,9 @@ impl Compute {
     /// gets no such time with a name that is not his.
     fn is_to_be_revoked(&self, Placed { noted, exposure }: &Placed) -> bool {
         let Some(exposure) = exposure else { return false };
-        let Some(vps) = self.vps(noted.subject.id) else { return true };
-        let has_lost_a_name = noted.names.iter().any(|name| !vps.profile.reachability().names.contains(name));
-        let installed = self.certificate_of(vps.id).and_then(|certificate| certificate.installed());
+        let Some(server) = self.server(noted.subject.id) else { return true };
+        let has_lost_a_name = noted.names.iter().any(|name| !server.profile.reachability().names.contains(name));
+        let installed = self.certificate_of(server.id).and_then(|certificate| certificate.installed());
         let is_replaced =
             installed.is_some_and(|newest| newest.serial != noted.serial && newest.problem.is_none());
         is_replaced || (*exposure == Exposure::NewOwner && has_lost_a_name)
@@ -144,12 +144,12 @@ impl Compute {
     /// Whether a job restores a container for another customer than the one whose copy it reads.
     pub(crate) fn restores_for_new_owner(&self, job: &Job) -> bool {
         let JobKind::Restore { of, point } = job.work else { return false };
-        let Some(vps) = job.vps().and_then(|id| self.vps(id)) else { return false };
+        let Some(server) = job.server().and_then(|id| self.server(id)) else { return false };
         let is_of_another =
-            |copy: &RecoveryPoint| copy.id == point && copy.profile.partition != vps.profile.partition;
+            |copy: &RecoveryPoint| copy.id == point && copy.profile.partition != server.profile.partition;
         // A site runs a source's server for the same people.
-        vps.profile.engine == EngineKind::Lxc
-            && self.source_server(vps.id).is_none()
+        server.profile.engine == EngineKind::Lxc
+            && self.source_server(server.id).is_none()
             && self.points_of(of).iter().any(is_of_another)
     }
 }

@@ -1,11 +1,11 @@
 //! A virtual server, its network cards and its use of resources.
 
-use log_format::ids::VpsId;
+use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, FilteredPackets, OffNetwork, PoolKind, ServerSurvival, Service, Trunks, VpsBackup,
-    VpsEndings, VpsExposure, VpsFailover, VpsProblem, VpsSafety,
+    AddressFilter, FilteredPackets, OffNetwork, PoolKind, ServerSurvival, Service, Trunks, ServerBackup,
+    ServerEndings, ServerExposure, ServerFailover, ServerProblem, ServerSafety,
 };
 use crate::Time;
 use crate::cluster::HostName;
@@ -14,8 +14,8 @@ pub use crate::protection::RuleMode;
 /// A virtual server (a container or a virtual machine), with its settings and its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Vps {
+#[serde(rename = "Vps", default)]
+pub struct Server {
     /// The server's id, which does not change when the server is renamed or moved.
     pub id: String,
     pub name: String,
@@ -28,8 +28,8 @@ pub struct Vps {
     /// answer. A server whose service is checked is `starting` until its first answer.
     pub state: ServerState,
     pub unreachable: Option<super::Unreachable>,
-    pub forwards: Vec<super::VpsForward>,
-    pub ports: super::VpsPortRules,
+    pub forwards: Vec<super::ServerForward>,
+    pub ports: super::ServerPortRules,
     /// The names of its certificate.
     pub certificate_names: Vec<String>,
     pub lost: Option<super::LostReachability>,
@@ -40,7 +40,7 @@ pub struct Vps {
     pub wanted: WantedState,
     /// Whether the server's host has reported the result of the last start, stop or change.
     pub settled: bool,
-    pub problem: Option<VpsProblem>,
+    pub problem: Option<ServerProblem>,
     /// Whether the server's engine has started it, whatever its service does.
     pub booted: bool,
     pub service: Service,
@@ -52,7 +52,7 @@ pub struct Vps {
     pub home_country: Option<String>,
     /// The countries that it may always call, without those of its customer.
     pub always_call: Vec<String>,
-    pub tolls: super::VpsTolls,
+    pub tolls: super::ServerTolls,
     /// The server's place in a failover, a drain and a boot of its host: a higher one comes first.
     pub priority: u32,
     /// How a virtual machine boots: bios or uefi. Null for a container.
@@ -62,7 +62,7 @@ pub struct Vps {
     /// The name or the path of the ISO in a virtual machine's drive.
     pub iso: Option<String>,
     /// Set while the server's host is down, its failover is automatic, and no takeover is at work.
-    pub failover: Option<VpsFailover>,
+    pub failover: Option<ServerFailover>,
     /// `gateway`: it stays on the network while its host hears the gateway. `majority`: it leaves
     /// when its host loses the majority and its standbys. Null: it has no lease.
     pub fence: Option<super::Fence>,
@@ -76,7 +76,7 @@ pub struct Vps {
     pub taken_over_by: Option<String>,
     /// The source from which this cluster has taken the server over.
     pub from_site: Option<String>,
-    pub endings: Option<VpsEndings>,
+    pub endings: Option<ServerEndings>,
     pub host: HostName,
     pub former_host: Option<HostName>,
     pub epoch: u64,
@@ -112,26 +112,26 @@ pub struct Vps {
     pub address: Option<String>,
     /// The configured MAC address of the first network card.
     pub mac: Option<String>,
-    pub nics: Vec<VpsNic>,
+    pub nics: Vec<ServerNic>,
     /// The MAC address that the running server uses. If `mac` differs, it applies at the next
     /// start.
     pub running_mac: Option<String>,
-    pub last_stop: Option<VpsStop>,
+    pub last_stop: Option<ServerStop>,
     /// The protection rules whose mode for this server overrides the cluster's, by rule name.
     #[serde(with = "as_object")]
     #[cfg_attr(feature = "schemas", schemars(with = "std::collections::BTreeMap<String, RuleMode>"))]
     pub rules: Vec<(String, RuleMode)>,
     pub bad_registrations_per_minute: Option<u32>,
     pub exclude_from_backup: BackupExclusion,
-    pub safety: VpsSafety,
+    pub safety: ServerSafety,
     pub replication_jobs: Vec<String>,
     pub backup_jobs: Vec<String>,
-    pub recovery: Option<VpsRecovery>,
+    pub recovery: Option<ServerRecovery>,
     /// If its pool is shared: the other hosts that have the pool. A takeover there loses no write.
     pub shared_with: Option<Vec<HostName>>,
-    pub backup: Option<VpsBackup>,
+    pub backup: Option<ServerBackup>,
     /// Set if the server is not fully covered by replication or backups.
-    pub exposure: Option<VpsExposure>,
+    pub exposure: Option<ServerExposure>,
     pub drilled_at: Option<Time>,
     /// The id of the newest running task on this server.
     pub task: Option<String>,
@@ -141,20 +141,20 @@ pub struct Vps {
 /// A network card of a virtual server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsNic {
+#[serde(rename = "VpsNic", default)]
+pub struct ServerNic {
     /// The interface name inside a container, such as eth0.
     pub name: String,
     pub mac: String,
     pub bridge: Option<String>,
-    pub addresses: Vec<VpsAddress>,
+    pub addresses: Vec<ServerAddress>,
 }
 
 /// An address of a virtual server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsAddress {
+#[serde(rename = "VpsAddress", default)]
+pub struct ServerAddress {
     pub network: String,
     pub address: String,
 }
@@ -162,8 +162,8 @@ pub struct VpsAddress {
 /// How a virtual server has stopped.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsStop {
+#[serde(rename = "VpsStop", default)]
+pub struct ServerStop {
     /// Whether the server shut down within its grace period, without being killed.
     pub graceful: bool,
     pub grace_seconds: u32,
@@ -173,8 +173,8 @@ pub struct VpsStop {
 /// The age of a server's newest recovery point, and the highest acceptable age.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsRecovery {
+#[serde(rename = "VpsRecovery", default)]
+pub struct ServerRecovery {
     /// When the newest recovery point on another host was taken.
     pub taken_at: Option<Time>,
     /// The host that stores the server's newest recovery point.
@@ -197,12 +197,12 @@ pub struct VpsRecovery {
 /// A virtual server with its current storage, memory and CPU usage, as its host reports them.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsWithUsage {
+#[serde(rename = "VpsWithUsage", default)]
+pub struct ServerWithUsage {
     #[serde(flatten)]
-    pub vps: Vps,
-    pub storage: VpsStorage,
-    pub load: Option<VpsLoad>,
+    pub server: Server,
+    pub storage: ServerStorage,
+    pub load: Option<ServerLoad>,
     /// What would become of it if its host died now. Null while a site runs it.
     pub survival: Option<ServerSurvival>,
 }
@@ -210,8 +210,8 @@ pub struct VpsWithUsage {
 /// The pool and the disk usage of a server's volume.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsStorage {
+#[serde(rename = "VpsStorage", default)]
+pub struct ServerStorage {
     pub pool: String,
     pub kind: Option<PoolKind>,
     /// The size to which the volume can grow.
@@ -225,10 +225,10 @@ pub struct VpsStorage {
 /// The memory usage and the busiest processes of a running server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsLoad {
+#[serde(rename = "VpsLoad", default)]
+pub struct ServerLoad {
     pub memory_bytes: Option<u64>,
-    pub processes: Vec<VpsProcess>,
+    pub processes: Vec<ServerProcess>,
     /// When these figures were sampled. Set only if the host was too busy to take a new sample.
     pub stale_since: Option<Time>,
 }
@@ -236,8 +236,8 @@ pub struct VpsLoad {
 /// One of the busiest processes of a server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsProcess {
+#[serde(rename = "VpsProcess", default)]
+pub struct ServerProcess {
     pub id: u32,
     pub name: String,
     pub cpu_percent: f64,
@@ -247,14 +247,14 @@ pub struct VpsProcess {
 /// A virtual server's id and name.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsName {
+#[serde(rename = "VpsName", default)]
+pub struct ServerName {
     pub id: String,
     pub name: String,
 }
 
-impl VpsName {
-    pub fn new(id: VpsId, name: &str) -> Self {
+impl ServerName {
+    pub fn new(id: ServerId, name: &str) -> Self {
         Self { id: id.to_string(), name: name.to_owned() }
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use api_types::compute::{
-    PatchVps, PostVps, PostVpsClone, PutVpsMac, PutVpsRootPassword, Vps, VpsCreated, VpsProtection, VpsTask,
-    VpsWithUsage,
+    PatchServer, PostServer, PostServerClone, PutServerMac, PutServerRootPassword, Server, ServerCreated, ServerProtection, Task,
+    ServerWithUsage,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
@@ -42,7 +42,7 @@ pub enum Command {
         #[arg(long, default_value = "text")]
         format: Format,
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
     },
     /// Start virtual servers
     Start(ServerListArguments),
@@ -92,7 +92,7 @@ pub enum Command {
     /// Show what a server has printed, also before its last restarts
     Logs {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// Keep printing the server's output
         #[arg(long, short)]
         follow: bool,
@@ -100,21 +100,21 @@ pub enum Command {
     /// List a server's calls, with the causes of failures and bad audio
     Calls {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         #[command(flatten)]
         options: calls::ListOptions,
     },
     /// Show the SIP messages of a call or an account
     Trace {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         #[command(flatten)]
         options: calls::TraceOptions,
     },
     /// Show a server's call quality for each office and trunk
     Quality {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         #[command(flatten)]
         options: calls::QualityOptions,
     },
@@ -124,7 +124,7 @@ pub enum Command {
     /// HEP, or if the host has not yet watched long enough to see every phone register.
     Phones {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// Only the accounts that cannot register, with the likely cause
         #[arg(long)]
         failing: bool,
@@ -153,7 +153,7 @@ pub enum Command {
     /// Give a virtual server another name
     Rename {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// The new name
         new: String,
     },
@@ -175,7 +175,7 @@ pub enum Command {
     /// Change the MAC address of a virtual server's first interface
     Mac {
         #[command(flatten)]
-        vps: NameArguments,
+        server: NameArguments,
         /// The new address, such as 02:00:5e:10:00:01
         mac: String,
         /// Change the MAC address at once and announce it on the network, instead of at the next
@@ -184,7 +184,7 @@ pub enum Command {
         live: bool,
     },
     /// Clone a server on its host, and start the clone with new addresses
-    Clone(CloneVps),
+    Clone(CloneServer),
     /// Stop a server and delete it. Its backups stay, and its data is kept for seven days
     Remove {
         /// Do not ask for confirmation. The question is only asked on a terminal
@@ -194,7 +194,7 @@ pub enum Command {
         #[arg(long)]
         purge: bool,
         #[command(flatten)]
-        target: VpsWaitArguments,
+        target: ServerWaitArguments,
     },
     /// Bring a deleted server back. `palisade server list --deleted` lists them
     Undelete {
@@ -202,7 +202,7 @@ pub enum Command {
         #[arg(long = "as", value_name = "NEW", value_parser = named)]
         new: Option<String>,
         #[command(flatten)]
-        target: VpsWaitArguments,
+        target: ServerWaitArguments,
     },
     #[command(flatten)]
     Archives(archives::Command),
@@ -212,9 +212,9 @@ pub enum Command {
 
 /// The arguments that name a virtual server and say whether the command waits for the result.
 #[derive(Args)]
-pub struct VpsWaitArguments {
+pub struct ServerWaitArguments {
     #[command(flatten)]
-    pub(super) vps: NameArguments,
+    pub(super) server: NameArguments,
     #[command(flatten)]
     pub(super) wait: Wait,
 }
@@ -235,7 +235,7 @@ struct NicArguments {
 #[derive(Args)]
 pub struct Create {
     #[command(flatten)]
-    target: VpsWaitArguments,
+    target: ServerWaitArguments,
     /// A template of `palisade template list` [default: busybox]
     #[arg(long, value_name = "NAME", conflicts_with = "image")]
     template: Option<String>,
@@ -313,9 +313,9 @@ pub struct Create {
 }
 
 #[derive(Args)]
-pub struct CloneVps {
+pub struct CloneServer {
     #[command(flatten)]
-    target: VpsWaitArguments,
+    target: ServerWaitArguments,
     /// The name of the clone
     #[arg(value_parser = named)]
     new: String,
@@ -339,7 +339,7 @@ pub struct CloneVps {
 #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS).args(service::OPTIONS).args(safety::OPTIONS))]
 pub struct Set {
     #[command(flatten)]
-    vps: NameArguments,
+    server: NameArguments,
     #[command(flatten)]
     changes: Changes,
     #[command(flatten)]
@@ -450,22 +450,22 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => create(arguments),
         Command::List(arguments) => listing::run(arguments),
-        Command::Show { format, vps: NameArguments { name, host } } => {
-            let vps: Received<VpsWithUsage> = get(host, &resource_path("vps", name))?;
+        Command::Show { format, server: NameArguments { name, host } } => {
+            let server: Received<ServerWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
-                Format::Text => display::print_vps_details(
-                    &vps,
-                    ports::visits_of(host, &vps.vps).as_ref(),
-                    test_call::rows(host, &vps.vps),
+                Format::Text => display::print_server_details(
+                    &server,
+                    ports::visits_of(host, &server.server).as_ref(),
+                    test_call::rows(host, &server.server),
                 ),
-                Format::Json => output::indented(&vps),
+                Format::Json => output::indented(&server),
             }
             Ok(())
         }
         Command::Start(servers) => servers.each(power::start),
         Command::Stop { grace, idle, servers } => servers.each(|target| power::stop(target, *grace, *idle)),
-        Command::Rename { vps: NameArguments { name, host }, new } => {
-            let form = PatchVps { name: Some(new.clone()), ..PatchVps::default() };
+        Command::Rename { server: NameArguments { name, host }, new } => {
+            let form = PatchServer { name: Some(new.clone()), ..PatchServer::default() };
             submit(host, "PATCH", &resource_path("vps", name), &form)?;
             println!("{name} is now called {new}");
             Ok(())
@@ -475,16 +475,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Forward(command) => forwards::run(command),
         Command::Ports(arguments) => ports::run(arguments),
         Command::TestCall(arguments) => test_call::run(arguments),
-        Command::Mac { vps: NameArguments { name, host }, mac, live } => {
-            let form = PutVpsMac { mac: mac.clone(), live: *live };
+        Command::Mac { server: NameArguments { name, host }, mac, live } => {
+            let form = PutServerMac { mac: mac.clone(), live: *live };
             submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;
-            let vps = if *live {
+            let server = if *live {
                 display::wait_until_settled(host, name)?
             } else {
                 get(host, &resource_path("vps", name))?
             };
-            output::push("servers", &vps);
-            println!("{name} has the MAC address {}", display::format_mac(&vps));
+            output::push("servers", &server);
+            println!("{name} has the MAC address {}", display::format_mac(&server));
             Ok(())
         }
         Command::Clone(arguments) => clone(arguments),
@@ -493,16 +493,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Update(arguments) => super::updates::run(arguments),
         Command::Updates(arguments) => super::updates::show(arguments),
         Command::Shell(target) => exec::run(target, &[]),
-        Command::Console(vps) => exec::open(vps, Default::default()),
-        Command::Password(vps) => set_password(vps),
-        Command::Eject(vps) => eject(vps),
+        Command::Console(server) => exec::open(server, Default::default()),
+        Command::Password(server) => set_password(server),
+        Command::Eject(server) => eject(server),
         Command::Copy(servers) => servers.each(|target| safety::copy_now(target, "replicate")),
         Command::Backup(servers) => servers.each(|target| safety::copy_now(target, "backup")),
-        Command::Logs { vps, follow } => logs::run(vps, *follow),
-        Command::Phones { vps, failing, format } => service::list_phones(vps, *failing, *format),
-        Command::Calls { vps, options } => calls::list(calls::of_server(vps), options),
-        Command::Trace { vps, options } => calls::trace(calls::of_server(vps), options),
-        Command::Quality { vps, options } => calls::quality(calls::of_server(vps), options),
+        Command::Logs { server, follow } => logs::run(server, *follow),
+        Command::Phones { server, failing, format } => service::list_phones(server, *failing, *format),
+        Command::Calls { server, options } => calls::list(calls::of_server(server), options),
+        Command::Trace { server, options } => calls::trace(calls::of_server(server), options),
+        Command::Quality { server, options } => calls::quality(calls::of_server(server), options),
         Command::History(arguments) => metrics::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
@@ -513,25 +513,25 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-impl VpsWaitArguments {
+impl ServerWaitArguments {
     /// The path of something that belongs to this server.
     pub(super) fn path(&self, rest: &str) -> String {
-        format!("{}/{rest}", resource_path("vps", &self.vps.name))
+        format!("{}/{rest}", resource_path("vps", &self.server.name))
     }
 
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
-    pub(super) fn start_task(&self, verb: &str, form: &impl Serialize) -> Result<Option<VpsTask>, Failure> {
-        self.wait.wait_for_task(&self.vps.host, &send(&self.vps.host, "POST", &self.path(verb), form)?)
+    pub(super) fn start_task(&self, verb: &str, form: &impl Serialize) -> Result<Option<Task>, Failure> {
+        self.wait.wait_for_task(&self.server.host, &send(&self.server.host, "POST", &self.path(verb), form)?)
     }
 }
 
 impl Create {
-    fn form(&self) -> Result<PostVps, Failure> {
+    fn form(&self) -> Result<PostServer, Failure> {
         let keys: Vec<_> = self.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
         let shared = self.checks.add_to(self.limits.form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?));
         let shared = self.safety.add_to(shared);
-        Ok(PostVps {
-            name: self.target.vps.name.clone(),
+        Ok(PostServer {
+            name: self.target.server.name.clone(),
             template: self.template.clone(),
             image: self.image.as_deref().map(image::name_or_source).transpose()?,
             iso: self.iso.as_deref().map(image::name_or_source).transpose()?,
@@ -574,10 +574,10 @@ impl Create {
 }
 
 fn create(arguments: &Create) -> Result<(), Failure> {
-    let VpsWaitArguments { vps: NameArguments { name, host }, wait } = &arguments.target;
+    let ServerWaitArguments { server: NameArguments { name, host }, wait } = &arguments.target;
     let form = arguments.form()?;
     move_warnings::confirm_new(host, &form)?;
-    let created: VpsCreated = send(host, "POST", "/vps", &form)?;
+    let created: ServerCreated = send(host, "POST", "/vps", &form)?;
     let task = wait.wait_for_task(host, &created.started)?;
     let started = task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task));
     // The server exists even if it does not start, and its passwords are never shown again.
@@ -592,7 +592,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
 
 fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = format!("{}/root-password", resource_path("vps", name));
-    submit(host, "PUT", &path, &PutVpsRootPassword { root_password: secret::password()? })?;
+    submit(host, "PUT", &path, &PutServerRootPassword { root_password: secret::password()? })?;
     output::set("name", name);
     println!("root of {name} has the new password");
     Ok(())
@@ -600,7 +600,7 @@ fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Fail
 
 fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
-    let Some(iso) = get::<Vps>(host, &format!("{path}?usage=false"))?.iso else {
+    let Some(iso) = get::<Server>(host, &format!("{path}?usage=false"))?.iso else {
         output::set("ejected", &None::<String>);
         println!("{name} has no ISO");
         return Ok(());
@@ -636,7 +636,7 @@ pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
     }
 }
 
-pub(super) fn print_accounts(VpsCreated { accounts, echo_number, .. }: &VpsCreated) {
+pub(super) fn print_accounts(ServerCreated { accounts, echo_number, .. }: &ServerCreated) {
     // JSON has the passwords itself, and standard error often goes to a log.
     let Some(echo) = echo_number.as_ref().filter(|_| !output::is_json()) else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
@@ -647,10 +647,10 @@ pub(super) fn print_accounts(VpsCreated { accounts, echo_number, .. }: &VpsCreat
 }
 
 fn clone(
-    CloneVps { target, new, card, replicate, exclude_from_backup, no_start, with_trunks }: &CloneVps,
+    CloneServer { target, new, card, replicate, exclude_from_backup, no_start, with_trunks }: &CloneServer,
 ) -> Result<(), Failure> {
     let NicArguments { network, address, mac } = card;
-    let form = PostVpsClone {
+    let form = PostServerClone {
         name: new.clone(),
         network: network.clone(),
         address: address.clone(),
@@ -661,32 +661,32 @@ fn clone(
         with_trunks: *with_trunks,
     };
     let task = target.start_task("clone", &form)?;
-    task.map_or(Ok(()), |task| display::wait_and_print_location(&target.vps.host, &task))
+    task.map_or(Ok(()), |task| display::wait_and_print_location(&target.server.host, &task))
 }
 
 impl Changes {
     /// The server's own rules with these changes, since a request replaces all of them.
-    fn protection(&self, vps: Vps) -> VpsProtection {
-        let mut rules = BTreeMap::from_iter(vps.rules);
+    fn protection(&self, server: Server) -> ServerProtection {
+        let mut rules = BTreeMap::from_iter(server.rules);
         for (rule, mode) in &self.rule {
             match mode.as_str() {
                 "cluster" => rules.remove(rule),
                 mode => rules.insert(rule.clone(), mode.into()),
             };
         }
-        let limit = self.bad_registrations_per_minute.or(vps.bad_registrations_per_minute);
-        VpsProtection { rules, bad_registrations_per_minute: limit.filter(|limit| 0 < *limit) }
+        let limit = self.bad_registrations_per_minute.or(server.bad_registrations_per_minute);
+        ServerProtection { rules, bad_registrations_per_minute: limit.filter(|limit| 0 < *limit) }
     }
 }
 
 /// The request for `server set`. Rules and allowed addresses are sent whole, so they need the
 /// server as it is.
-fn settings_form(set: &Set, present: Vps) -> Result<PatchVps, Failure> {
+fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
     let Set { changes, limits, checks, safety, .. } = set;
     let allowed =
         limits.allowed_after(|| Ok(present.allowed_addresses.clone()), &changes.disallow_address)?;
     let changes_rules = !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some();
-    Ok(PatchVps {
+    Ok(PatchServer {
         partition: changes.partition.clone(),
         memory_bytes: changes.memory,
         cpus: changes.cpus.map(Cpus::number),
@@ -706,7 +706,7 @@ fn settings_form(set: &Set, present: Vps) -> Result<PatchVps, Failure> {
 }
 
 fn change_settings(set: &Set) -> Result<(), Failure> {
-    let Set { vps: NameArguments { name, host }, changes, limits, safety, .. } = set;
+    let Set { server: NameArguments { name, host }, changes, limits, safety, .. } = set;
     let path = resource_path("vps", name);
     let read_path = format!("{path}?usage=false");
     let _: serde::de::IgnoredAny =
@@ -721,8 +721,8 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
     .contains(&true);
     let mut later = String::new();
     if is_for_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
-        let (vps, is_applied) = display::wait_until_changes_applied(host, name)?;
-        if !is_applied && !vps.settled {
+        let (server, is_applied) = display::wait_until_changes_applied(host, name)?;
+        if !is_applied && !server.settled {
             display::wait_until_settled(host, name)?;
         }
         let parts = [
@@ -742,7 +742,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
         );
     }
     if changes.partition.is_some() {
-        super::forwards::print_lost(get::<Vps>(host, &read_path)?.lost.as_ref());
+        super::forwards::print_lost(get::<Server>(host, &read_path)?.lost.as_ref());
     }
     Ok(())
 }

@@ -1,16 +1,16 @@
 //! Routes that create, show, change, start, stop, clone and delete a virtual server.
 
 use api_types::compute::{
-    self as dto, PatchVps, PostVps, PostVpsClone, PostVpsStop, PostWhenIdle, PutVpsMac, VpsProtection,
+    self as dto, PatchServer, PostServer, PostServerClone, PostServerStop, PostWhenIdle, PutServerMac, ServerProtection,
 };
 use engine_protocol::{GuestSetup, format_bytes};
 use http::StatusCode;
 use log_format::event::{
-    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
+    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, ServerOption,
 };
-use log_format::ids::{LogIndex, VpsId};
+use log_format::ids::{LogIndex, ServerId};
 use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, Rights, Vps, VpsChange, quoted,
+    ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Refused, Rights, Server, ServerChange, quoted,
     short_name,
 };
 use serde::Deserialize;
@@ -21,8 +21,8 @@ use super::images::find_source;
 use super::options::{TypedOptions, TypedSafety};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{find_host, find_vps, is_auto, named_or_local_host, parse_choice, parse_field};
-use crate::dto::compute::{ComputeView, vps_created};
+use super::{find_host, find_server, is_auto, named_or_local_host, parse_choice, parse_field};
+use crate::dto::compute::{ComputeView, server_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
@@ -30,45 +30,45 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps", |call| Box::pin(create_vps(call))).may(Privilege::VpsEdit).waits(),
-    Route::get("/vps/{vps}", |call| Box::pin(show_vps(call))).may(Privilege::VpsRead),
-    Route::patch("/vps/{vps}", |call| Box::pin(change_vps(call))).may(Privilege::VpsEdit),
-    Route::delete("/vps/{vps}", |call| Box::pin(delete_vps(call))).may(Privilege::VpsEdit).waits(),
-    Route::post("/vps/{vps}/start", |call| Box::pin(start_vps(call))).may(Privilege::VpsOperate).waits(),
-    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_vps(call))).may(Privilege::VpsOperate).waits(),
-    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_vps(call))).may(Privilege::VpsOperate).waits(),
-    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_vps(call))).may(Privilege::VpsEdit).waits(),
-    Route::post("/vps/{vps}/eject", |call| Box::pin(eject_iso(call))).may(Privilege::VpsEdit),
-    Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
+    Route::post("/vps", |call| Box::pin(create_server(call))).may(Privilege::ServerEdit).waits(),
+    Route::get("/vps/{vps}", |call| Box::pin(show_server(call))).may(Privilege::ServerRead),
+    Route::patch("/vps/{vps}", |call| Box::pin(change_server(call))).may(Privilege::ServerEdit),
+    Route::delete("/vps/{vps}", |call| Box::pin(delete_server(call))).may(Privilege::ServerEdit).waits(),
+    Route::post("/vps/{vps}/start", |call| Box::pin(start_server(call))).may(Privilege::ServerOperate).waits(),
+    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_server(call))).may(Privilege::ServerOperate).waits(),
+    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_server(call))).may(Privilege::ServerOperate).waits(),
+    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_server(call))).may(Privilege::ServerEdit).waits(),
+    Route::post("/vps/{vps}/eject", |call| Box::pin(eject_iso(call))).may(Privilege::ServerEdit),
+    Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::ServerEdit),
 ];
 
 /// The template for a new server if the request names neither a template nor an image.
 const DEFAULT_TEMPLATE: &str = "busybox";
 
 /// A server's check. The line of a command may hold a password.
-pub(super) fn check_for(rights: &Rights, vps: &Vps) -> String {
-    let check = VpsOption::check(&vps.profile.options).cloned().unwrap_or_default();
-    if rights.has(Privilege::VpsEnter) { check.with_line() } else { check.to_string() }
+pub(super) fn check_for(rights: &Rights, server: &Server) -> String {
+    let check = ServerOption::check(&server.profile.options).cloned().unwrap_or_default();
+    if rights.has(Privilege::ServerEnter) { check.with_line() } else { check.to_string() }
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ShowVpsQuery {
+struct ShowServerQuery {
     usage: Option<bool>,
 }
 
-async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
+async fn show_server(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (now, app) = (context.now(), call.app.clone());
     let (id, host) = context.view(|views| {
-        let id = find_vps(views, call.rights()?, call.path_value("vps"))?;
-        let host = views.compute.vps(id).map(|vps| vps.place.host);
+        let id = find_server(views, call.rights()?, call.path_value("vps"))?;
+        let host = views.compute.server(id).map(|server| server.place.host);
         Ok::<_, ApiError>((
             id,
             host.filter(|host| context.past().is_none() && ComputeView::new(views, now).is_active(*host)),
         ))
     })?;
-    let ShowVpsQuery { usage: wants_usage } = call.query()?;
+    let ShowServerQuery { usage: wants_usage } = call.query()?;
     let usage = match host.filter(|_| wants_usage != Some(false)) {
         Some(host) => app.ports.engines.usage(host, id).await,
         None => None,
@@ -78,16 +78,16 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
     let cluster = context.cluster();
     let staleness = context.live(async { cluster.staleness }).await;
     let shown = context.view(|views| {
-        let (view, vps) = (
+        let (view, server) = (
             ComputeView { health: &health, staleness, ..context.compute(views, now) },
-            views.compute.vps(id)?,
+            views.compute.server(id)?,
         );
-        let mut shown = view.vps_with_usage(vps, usage.as_ref());
-        shown.survival = view.survival_of(vps, &cluster);
-        shown.vps.check = check_for(rights, vps);
-        shown.vps.safety = view.safety(vps, rights.reaches_all());
-        if rights.has(Privilege::VpsEnter) && shown.vps.endings.is_some() {
-            shown.vps.endings = view.health_of(vps).and_then(|seen| seen.endings.clone());
+        let mut shown = view.server_with_usage(server, usage.as_ref());
+        shown.survival = view.survival_of(server, &cluster);
+        shown.server.check = check_for(rights, server);
+        shown.server.safety = view.safety(server, rights.reaches_all());
+        if rights.has(Privilege::ServerEnter) && shown.server.endings.is_some() {
+            shown.server.endings = view.health_of(server).and_then(|seen| seen.endings.clone());
         }
         Some(shown)
     });
@@ -144,8 +144,8 @@ async fn chosen_source(
     Ok(source)
 }
 
-async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostVps = call.json().await?;
+async fn create_server(mut call: Call) -> Result<Response, ApiError> {
+    let form: PostServer = call.json().await?;
     let engine = form.engine.or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
     let source = chosen_source(&mut call, form.template, form.image, form.iso).await?;
     let options = TypedOptions {
@@ -178,7 +178,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     let accounts = new_accounts(&call, &source)?;
     let (ssh_keys, environment, user_data) = (form.ssh_keys, form.env, form.user_data);
     let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
-    let new = NewVps {
+    let new = NewServer {
         partition: form.partition.as_deref().map(short_name),
         host: typed_host.map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
@@ -190,7 +190,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         may_emulate: form.allow_emulation,
         card: parse_nic_request(form.network, form.address.as_deref(), form.mac.as_deref())?,
         is_on: form.start.unwrap_or(true),
-        ..NewVps::named(&form.name, source)
+        ..NewServer::named(&form.name, source)
     };
     super::setup::check_for_engine(&setup, new.engine)?;
     let sealed_setup = seal_setup(&mut call, &setup).await?;
@@ -200,12 +200,12 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     if app.ports.reads.views().compute.missing_for_containers(host).is_some() {
         app.ports.engines.refresh(host).await;
     }
-    let command = ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup);
+    let command = ComputeCommand::create(NewServer { password, ..new }, options, sealed_setup);
     let started = call.start_task(if is_anywhere { command.anywhere() } else { command }).await?;
-    super::accepted(&started.clone(), &vps_created(started, setup.accounts))
+    super::accepted(&started.clone(), &server_created(started, setup.accounts))
 }
 
-fn parse_own_rules(form: VpsProtection) -> Result<OwnRules, ApiError> {
+fn parse_own_rules(form: ServerProtection) -> Result<OwnRules, ApiError> {
     let mode = |(rule, mode): (String, dto::RuleMode)| {
         Ok((
             parse_choice("rules", &rule, &Rule::ALL, Rule::name)?,
@@ -217,13 +217,13 @@ fn parse_own_rules(form: VpsProtection) -> Result<OwnRules, ApiError> {
 }
 
 /// A server whose data exceeds its limit can write no more. Only its host knows how much it has.
-async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>) -> Result<(), ApiError> {
+async fn refuse_disk_below_data(call: &mut Call, id: ServerId, wanted: Option<u64>) -> Result<(), ApiError> {
     let Some(wanted) = wanted.filter(|bytes| 0 < *bytes) else { return Ok(()) };
-    let shrinks = |vps: &&Vps| {
-        vps.profile.engine == EngineKind::Lxc
-            && VpsOption::disk_bytes(&vps.profile.options).is_none_or(|had| wanted < *had)
+    let shrinks = |server: &&Server| {
+        server.profile.engine == EngineKind::Lxc
+            && ServerOption::disk_bytes(&server.profile.options).is_none_or(|had| wanted < *had)
     };
-    let host = call.app.ports.reads.views().compute.vps(id).filter(shrinks).map(|vps| vps.place.host);
+    let host = call.app.ports.reads.views().compute.server(id).filter(shrinks).map(|server| server.place.host);
     let Some(host) = host else { return Ok(()) };
     let why = match counted_data(&call.app.clone(), host, id).await {
         Some(data) if data <= wanted => return Ok(()),
@@ -237,7 +237,7 @@ async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>)
 
 /// The bytes that a server has now. Its host counts them in the background once it is asked.
 #[expect(clippy::disallowed_methods, reason = "it pauses between two questions to a host")]
-async fn counted_data(app: &crate::app::App, host: log_format::ids::HostId, id: VpsId) -> Option<u64> {
+async fn counted_data(app: &crate::app::App, host: log_format::ids::HostId, id: ServerId) -> Option<u64> {
     const QUESTIONS: usize = 20;
     const PAUSE: std::time::Duration = std::time::Duration::from_millis(250);
     for _ in 0..QUESTIONS {
@@ -250,18 +250,18 @@ async fn counted_data(app: &crate::app::App, host: log_format::ids::HostId, id: 
     None
 }
 
-async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let form: PatchVps = call.json().await?;
-    refuse_disk_below_data(&mut call, vps, form.disk_bytes).await?;
+async fn change_server(mut call: Call) -> Result<Response, ApiError> {
+    let server = call.server().await?;
+    let form: PatchServer = call.json().await?;
+    refuse_disk_below_data(&mut call, server, form.disk_bytes).await?;
     let trunks = super::options::parse_trunks(&form)?;
-    let change = VpsChange {
+    let change = ServerChange {
         name: form.name,
         memory_bytes: form.memory_bytes,
         grace_seconds: form.grace_seconds,
         exclusion: parse_backup_exclusion(form.exclude_from_backup)?,
         rules: form.protection.map(parse_own_rules).transpose()?,
-        ..VpsChange::default()
+        ..ServerChange::default()
     };
     let options = TypedOptions {
         cpus: form.cpus,
@@ -288,58 +288,58 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         together_with: form.together_with,
     };
     let options = [options, trunks, safety.parse(&call)?].concat();
-    let has_settings = change != VpsChange::default() || !options.is_empty();
+    let has_settings = change != ServerChange::default() || !options.is_empty();
     let mut changes = Vec::new();
     // The settings come first, so that they can make the server fit the new owner's quota.
     if has_settings || form.partition.is_none() {
-        changes.push(ComputeCommand::Change(vps, change, options));
+        changes.push(ComputeCommand::Change(server, change, options));
     }
     if let Some(partition) = form.partition {
-        let handover = projections::decide::PartitionCommand::TakeServer(vps);
+        let handover = projections::decide::PartitionCommand::TakeServer(server);
         changes.push(ComputeCommand::Partition(short_name(&partition), handover));
     }
     call.submit_together(StatusCode::OK, changes).await
 }
 
 async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PutVpsMac { mac, live } = call.json().await?;
-    let change = VpsChange { mac: Some(parse_mac(&mac)?), is_live: live, ..VpsChange::default() };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change, Vec::new())).await
+    let server = call.server().await?;
+    let PutServerMac { mac, live } = call.json().await?;
+    let change = ServerChange { mac: Some(parse_mac(&mac)?), is_live: live, ..ServerChange::default() };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change(server, change, Vec::new())).await
 }
 
 async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
-    let (vps, empty) = (call.vps().await?, vec![VpsOption::Iso(String::new())]);
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, VpsChange::default(), empty)).await
+    let (server, empty) = (call.server().await?, vec![ServerOption::Iso(String::new())]);
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change(server, ServerChange::default(), empty)).await
 }
 
-async fn delete_vps(mut call: Call) -> Result<Response, ApiError> {
-    let (vps, is_purge) = (call.vps().await?, super::deleted::is_purge(&call)?);
-    call.submit_task(if is_purge { ComputeCommand::Purge(vps) } else { ComputeCommand::Delete(vps) }).await
+async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
+    let (server, is_purge) = (call.server().await?, super::deleted::is_purge(&call)?);
+    call.submit_task(if is_purge { ComputeCommand::Purge(server) } else { ComputeCommand::Delete(server) }).await
 }
 
-async fn start_vps(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    call.submit_power(vps, ComputeCommand::Start(vps)).await
+async fn start_server(mut call: Call) -> Result<Response, ApiError> {
+    let server = call.server().await?;
+    call.submit_power(server, ComputeCommand::Start(server)).await
 }
 
-async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
-    let PostVpsStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
+async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
+    let server = call.server().await?;
+    let PostServerStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
     let deadline = idle_deadline(PostWhenIdle { when_idle: Some(when_idle), deadline_seconds })?;
     if deadline.is_none() {
-        return call.submit_power(vps, ComputeCommand::Stop(vps, grace_seconds)).await;
+        return call.submit_power(server, ComputeCommand::Stop(server, grace_seconds)).await;
     }
-    let started = call.start_task(command_for(vps, IdleWork::Stop(grace_seconds), deadline)).await?;
+    let started = call.start_task(command_for(server, IdleWork::Stop(grace_seconds), deadline)).await?;
     match started.task {
         Some(_) => super::accepted(&started, &started),
         None => respond::written(StatusCode::OK, LogIndex::new(started.log_index)),
     }
 }
 
-async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
-    let original = call.vps().await?;
-    let PostVpsClone { name, network, address, mac, replicate, exclude_from_backup, start, with_trunks } =
+async fn clone_server(mut call: Call) -> Result<Response, ApiError> {
+    let original = call.server().await?;
+    let PostServerClone { name, network, address, mac, replicate, exclude_from_backup, start, with_trunks } =
         call.json().await?;
     let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
@@ -348,8 +348,8 @@ async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
     call.submit_task(ComputeCommand::Clone(clone)).await
 }
 
-async fn restart_vps(mut call: Call) -> Result<Response, ApiError> {
-    let vps = call.vps().await?;
+async fn restart_server(mut call: Call) -> Result<Response, ApiError> {
+    let server = call.server().await?;
     let deadline = idle_deadline(call.optional_json().await?)?;
-    call.submit_task(command_for(vps, IdleWork::Restart, deadline)).await
+    call.submit_task(command_for(server, IdleWork::Restart, deadline)).await
 }

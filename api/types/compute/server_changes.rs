@@ -11,8 +11,8 @@ use super::{
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVps {
+#[serde(rename = "PostVps", deny_unknown_fields)]
+pub struct PostServer {
     /// The server's name: up to 31 characters of a-z, 0-9 and hyphens.
     pub name: String,
     /// The name of the template to create the server from. Defaults to busybox.
@@ -132,8 +132,8 @@ pub struct PostVps {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PatchVps {
+#[serde(rename = "PatchVps", deny_unknown_fields)]
+pub struct PatchServer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The partition that gets the server, with its snapshots and backups. Only for the provider.
@@ -207,7 +207,7 @@ pub struct PatchVps {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub protection: Option<VpsProtection>,
+    pub protection: Option<ServerProtection>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trunks: Option<Trunks>,
     /// A country code such as DE. An empty text takes the customer's, a learned one, or the
@@ -224,8 +224,8 @@ pub struct PatchVps {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct VpsProtection {
+#[serde(rename = "VpsProtection", deny_unknown_fields)]
+pub struct ServerProtection {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rules: BTreeMap<String, RuleMode>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -234,8 +234,8 @@ pub struct VpsProtection {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PutVpsMac {
+#[serde(rename = "PutVpsMac", deny_unknown_fields)]
+pub struct PutServerMac {
     pub mac: String,
     /// Whether to change the MAC address of a running container at once, not at its next start.
     #[serde(default, skip_serializing_if = "is_false")]
@@ -244,8 +244,8 @@ pub struct PutVpsMac {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsStop {
+#[serde(rename = "PostVpsStop", deny_unknown_fields)]
+pub struct PostServerStop {
     /// Seconds to wait before the server is killed, 0 to 600. Defaults to the server's own setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<u32>,
@@ -259,8 +259,8 @@ pub struct PostVpsStop {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsClone {
+#[serde(rename = "PostVpsClone", deny_unknown_fields)]
+pub struct PostServerClone {
     pub name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network: Option<String>,
@@ -284,8 +284,8 @@ pub struct PostVpsClone {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostVpsAddress {
+#[serde(rename = "PostVpsAddress", deny_unknown_fields)]
+pub struct PostServerAddress {
     /// The network's name. Defaults to the network of `address`, or else of the primary address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network: Option<String>,
@@ -299,8 +299,8 @@ pub struct PostVpsAddress {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PutVpsAddress {
+#[serde(rename = "PutVpsAddress", deny_unknown_fields)]
+pub struct PutServerAddress {
     /// The network's name. Defaults to the network of the new address, or else of the old address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network: Option<String>,
@@ -324,8 +324,8 @@ pub struct PostWhenIdle {
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PutVpsRootPassword {
+#[serde(rename = "PutVpsRootPassword", deny_unknown_fields)]
+pub struct PutServerRootPassword {
     /// One line of 8 to 256 bytes.
     pub root_password: String,
 }

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, HostCapabilities, Mac, Problem, Stop, VpsSpec};
-use crate::ids::{HostId, VpsId};
+use super::{Fields, HostCapabilities, Mac, Problem, Stop, ServerSpec};
+use crate::ids::{HostId, ServerId};
 
 /// A pool of a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -54,7 +54,8 @@ impl HostCapabilitiesReported {
 
 /// A range of addresses on a bridge that has the same name on every host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsNetwork {
+#[serde(rename = "VpsNetwork")]
+pub struct ServerNetwork {
     /// The network's name, unique in the cluster and case-insensitive.
     pub name: String,
     /// The partition (tenant) that owns the network.
@@ -69,7 +70,7 @@ pub struct VpsNetwork {
     pub has_decoys: bool,
 }
 
-impl VpsNetwork {
+impl ServerNetwork {
     /// The default bridge name for a network, cut to the 15 bytes that Linux allows.
     pub fn default_bridge(name: &str) -> String {
         format!("pal-{name:.11}").to_ascii_lowercase()
@@ -80,12 +81,12 @@ impl VpsNetwork {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkDefined {
     /// The network's new settings.
-    pub network: VpsNetwork,
+    pub network: ServerNetwork,
 }
 
 impl NetworkDefined {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let VpsNetwork { name, partition, range, bridge, gateway, has_decoys } = &self.network;
+        let ServerNetwork { name, partition, range, bridge, gateway, has_decoys } = &self.network;
         out.string("name", name);
         out.string("partition", partition);
         out.word("range", range);
@@ -112,7 +113,7 @@ impl NetworkRemoved {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
     /// The server's id.
-    pub id: VpsId,
+    pub id: ServerId,
     /// The server's name at the time of the event.
     pub name: String,
     /// The partition (tenant) that owns the server.
@@ -129,22 +130,23 @@ impl Subject {
 /// A virtual server was added, which reserves its name, addresses and MAC addresses. A job started
 /// in the same log entry creates it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsAdded {
+pub struct ServerAdded {
     /// The new server's id.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The new server's settings.
-    pub profile: VpsSpec,
+    pub profile: ServerSpec,
     /// The host and pool that hold the server.
     pub place: PoolRef,
     /// Whether the server is started once it has been created.
     pub is_on: bool,
 }
 
-impl VpsAdded {
+impl ServerAdded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { vps, profile, place, is_on } = self;
+        let Self { server, profile, place, is_on } = self;
         profile.list_fields(out);
-        out.word("id", vps);
+        out.word("id", server);
         place.list_fields(out);
         out.word("on", is_on);
     }
@@ -153,31 +155,32 @@ impl VpsAdded {
 /// The settings of a virtual server changed. Memory and MAC address apply at its next start; a
 /// container gets addresses and options at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsChanged {
+pub struct ServerChanged {
     /// The virtual server.
-    pub vps: VpsId,
+    #[serde(rename = "vps")]
+    pub server: ServerId,
     /// The new settings.
-    pub after: VpsSpec,
+    pub after: ServerSpec,
     /// The previous settings.
-    pub before: VpsSpec,
+    pub before: ServerSpec,
     /// Whether the MAC address is changed at once, while the server runs.
     pub is_live: bool,
 }
 
-impl VpsChanged {
+impl ServerChanged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { vps, after, before, is_live } = self;
+        let Self { server, after, before, is_live } = self;
         after.list_fields_beside(before, out);
         out.word("state", "before");
         before.list_fields_beside(after, out);
-        out.word("id", vps);
+        out.word("id", server);
         out.word("live", is_live);
     }
 }
 
 /// A start or a stop of a virtual server was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsPowerSet {
+pub struct ServerPowerSet {
     /// The virtual server.
     pub subject: Subject,
     /// Whether the server should run.
@@ -186,7 +189,7 @@ pub struct VpsPowerSet {
     pub grace_seconds: u32,
 }
 
-impl VpsPowerSet {
+impl ServerPowerSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { subject, is_on, grace_seconds } = self;
         subject.list_fields(out);
@@ -208,14 +211,14 @@ pub enum Condition {
 
 /// A host reports the condition of its virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsObserved {
+pub struct ServerObserved {
     /// The virtual server.
     pub subject: Subject,
     /// The state that the engine reported.
     pub condition: Condition,
 }
 
-impl VpsObserved {
+impl ServerObserved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         match &self.condition {
@@ -237,7 +240,7 @@ impl VpsObserved {
 
 /// A virtual server now belongs to another host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsMoved {
+pub struct ServerMoved {
     /// The virtual server.
     pub subject: Subject,
     /// The server's new host and pool.
@@ -247,7 +250,7 @@ pub struct VpsMoved {
     pub mac_held_by: Option<String>,
 }
 
-impl VpsMoved {
+impl ServerMoved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { subject, to, mac_held_by } = self;
         subject.list_fields(out);
@@ -258,12 +261,12 @@ impl VpsMoved {
 
 /// A virtual server is gone; its name, addresses and MAC addresses are free.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VpsRemoved {
+pub struct ServerRemoved {
     /// The virtual server.
     pub subject: Subject,
 }
 
-impl VpsRemoved {
+impl ServerRemoved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
     }

@@ -1,0 +1,238 @@
+//! API responses that describe a virtual server, its network cards and its resource usage.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use api_types::Time;
+use api_types::cluster::HostName;
+use api_types::compute::{
+    Fence, Firmware, RuleMode, ServerState, Service, ServiceState, Server, ServerAddress, ServerEndings, ServerLoad,
+    ServerNic, ServerProcess, ServerRecovery, ServerStop, ServerStorage, ServerWithUsage, WantedState,
+};
+use engine_protocol::Usage;
+use log_format::event::{self, Condition, ServerOption};
+use projections::decide::{self, ServerPhase};
+
+use super::{ComputeView, escape_for_display, site_of, server_problem};
+
+const fn failure(server: &decide::Server) -> Option<&event::Problem> {
+    if let Condition::Failed(problem) = &server.condition.0 { Some(problem) } else { None }
+}
+
+const fn running_mac(server: &decide::Server) -> Option<event::Mac> {
+    if let Condition::Running(mac) = &server.condition.0 { *mac } else { None }
+}
+
+fn firmware(options: &[ServerOption]) -> Firmware {
+    ServerOption::uefi(options).map_or(Firmware::Bios, |_| Firmware::Uefi)
+}
+
+impl ComputeView<'_> {
+    pub(crate) fn server(self, server: &decide::Server) -> Server {
+        let reason = self.majority_reason(server);
+        let fence = self.compute.is_armed(server.id).then_some(Fence::Gateway);
+        Server {
+            fence: fence.or(reason.as_ref().map(|_| Fence::Majority)),
+            fence_reason: reason.as_ref().map(|reason| reason.name.into()),
+            fence_detail: reason.map(|reason| reason.detail),
+            answers_standbys: self.answers_standbys(server),
+            partition_display_name: self.display_name(&server.profile.partition),
+            troubles: self.rows(std::iter::once(server)).into_iter().flat_map(|row| row.troubles).collect(),
+            safety: self.safety(server, false),
+            trunks: match server.profile.trunks() {
+                event::Trunks::On if server.profile.is_home_only() => "home".into(),
+                trunks @ (event::Trunks::On | event::Trunks::Off) => trunks.name().into(),
+            },
+            home_country: self.compute.home_country(server).map(|country| country.to_string()),
+            always_call: server.profile.always_call().iter().map(ToString::to_string).collect(),
+            tolls: self.tolls(server),
+            unreachable: self.unreachable(server),
+            forwards: self.forwards(server),
+            ports: super::ports::port_rules(server.profile.ports()),
+            certificate_names: server.profile.reachability().names.clone(),
+            lost: super::lost_reachability(server),
+            ..self.settings_and_state(server)
+        }
+    }
+
+    fn settings_and_state(self, server: &decide::Server) -> Server {
+        let (profile, primary, state) = (&server.profile, server.profile.addresses().next(), self.true_state(server));
+        let off_network = self.off_network(server).filter(|_| state == ServerState::OffNetwork);
+        let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
+        Server {
+            id: server.id.to_string(),
+            name: profile.name.clone(),
+            partition: profile.partition.clone(),
+            booted: state != ServerState::Unknown && self.compute.state_of(server) == ServerPhase::Running,
+            service: self.service(server, &state),
+            off_network: off_network.map(|cause| cause.name().into()),
+            move_warnings: self.move_warnings(server),
+            state,
+            since: server.condition.1.into(),
+            wanted: if server.is_on { WantedState::Running } else { WantedState::Stopped },
+            settled: server.is_reconciled,
+            problem: failure(server).map(server_problem),
+            check: ServerOption::check(options).cloned().unwrap_or_default().to_string(),
+            restart_when_silent: ServerOption::restart_when_silent(options) == Some(&true),
+            priority: profile.priority(),
+            iso: ServerOption::iso(options).map(|name| escape_for_display(name)),
+            cpu_model: ServerOption::cpu_model(options).map(ToString::to_string),
+            firmware: (!is_container).then(|| firmware(options)),
+            failover: self.failover(server),
+            taken_over_by: self.compute.taken_over_by(server.id).map(|away| away.site.clone()),
+            from_site: self.compute.source_server(server.id).map(|own| own.site.clone()),
+            endings: self.endings_without_output(server),
+            host: self.host(server.place.host),
+            former_host: server.former_place.as_ref().map(|place| self.host(place.host)),
+            epoch: server.epoch.get(),
+            pool: server.place.pool.clone(),
+            shared_with: self.shared_with(server),
+            engine: profile.engine.name().into(),
+            template: escape_for_display(&profile.origin),
+            memory_bytes: profile.memory_bytes,
+            cpus: ServerOption::cpus(options).map(|cpus| cpus.number()),
+            disk_bytes: ServerOption::disk_bytes(options).copied(),
+            processes: is_container.then(|| ServerOption::process_limit(options)),
+            swap_bytes: is_container.then(|| ServerOption::swap_limit(options, profile.memory_bytes)),
+            io_mbps: ServerOption::io_mbps(options).copied(),
+            bandwidth_mbps: ServerOption::bandwidth_mbps(options).copied(),
+            address_filter: profile.address_filter().name().into(),
+            allowed_addresses: profile.allowed_addresses().iter().map(ToString::to_string).collect(),
+            filtered: self.filtered_packets(server),
+            time_zone: ServerOption::time_zone(options).cloned(),
+            allow_emulation: profile.may_emulate,
+            grace_seconds: profile.grace_seconds,
+            network: primary.map(|own| own.network.clone()),
+            address: primary.map(|own| own.address.to_string()),
+            mac: profile.nics.first().map(|card| card.mac.to_string()),
+            nics: profile.nics.iter().map(|card| self.nic(card)).collect(),
+            running_mac: running_mac(server).map(|mac| mac.to_string()),
+            last_stop: server.last_stop.map(server_stop),
+            rules: own_rules(profile),
+            bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
+            exclude_from_backup: profile.exclusion.name().into(),
+            replication_jobs: self.job_names(server, decide::ScheduleState::is_replication),
+            backup_jobs: self.job_names(server, |plan| !plan.is_replication()),
+            recovery: self.recovery_status(server),
+            backup: self.newest_backup(server),
+            exposure: self.exposure(server),
+            drilled_at: server.replica_tested_at.map(Time::from),
+            task: self.newest_task(server),
+            created_at: server.created_at.into(),
+            ..Server::default()
+        }
+    }
+
+    fn newest_task(self, server: &decide::Server) -> Option<String> {
+        self.compute.open_jobs().rfind(|job| job.server() == Some(server.id)).map(|job| job.id.to_string())
+    }
+
+    fn endings_without_output(self, server: &decide::Server) -> Option<ServerEndings> {
+        let endings = self.health_of(server).filter(|_| server.is_on)?.endings.clone()?;
+        Some(ServerEndings { last_output: Vec::new(), ..endings })
+    }
+
+    /// A server that is off the network answers only its own host.
+    fn service(self, server: &decide::Server, state: &ServerState) -> Service {
+        let mut service =
+            self.health_of(server).filter(|_| server.is_on).map(|seen| seen.service.clone()).unwrap_or_default();
+        if *state == ServerState::OffNetwork && service.state != ServiceState::Unknown {
+            (service.state, service.failing) = (ServiceState::Silent, Vec::new());
+        }
+        service
+    }
+
+    fn nic(self, card: &event::Nic) -> ServerNic {
+        let network = card.addresses.first().and_then(|own| self.compute.network(&own.network));
+        let shown = |own: &event::NicAddress| ServerAddress {
+            network: own.network.clone(),
+            address: own.address.to_string(),
+        };
+        ServerNic {
+            name: card.name(),
+            mac: card.mac.to_string(),
+            bridge: network.map(|network| network.bridge.clone()),
+            addresses: card.addresses.iter().map(shown).collect(),
+        }
+    }
+
+    /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
+    fn job_names(self, server: &decide::Server, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
+        let own = self.compute.plans_of(server).filter(|plan| is_of_kind(plan));
+        own.map(|plan| plan.schedule.name.clone()).collect()
+    }
+
+    /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
+    /// A point at a site counts only without one in the cluster, since no failover can use it.
+    pub(crate) fn recovery_status(self, server: &decide::Server) -> Option<ServerRecovery> {
+        let plans = |is_to_site: bool| {
+            let own = self
+                .compute
+                .plans_of(server)
+                .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
+            own.filter(move |plan| site_of(plan).is_some() == is_to_site)
+        };
+        let targets = BTreeSet::from_iter(plans(false).filter_map(|plan| self.compute.copy_host(plan, server)));
+        let sites = BTreeSet::from_iter(plans(true).filter_map(site_of));
+        let replica = self.compute.replicas(server).next_back();
+        let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
+        let sent = sites.iter().filter_map(|site| Some((*site, self.compute.last_sent_to(site, server.id)?)));
+        let sent = sent.filter(|_| is_only_at_sites).max_by_key(|(_, point)| point.taken_at);
+        let goal = plans(is_only_at_sites).map(|plan| plan.goal(server, self.now)).min();
+        let newest = replica.or(sent.map(|(_, point)| point));
+        (goal.is_some() || newest.is_some()).then(|| ServerRecovery {
+            taken_at: newest.map(|point| point.taken_at.into()),
+            host: replica.map(|point| self.host(point.place.host)),
+            site: sent.map(|(site, _)| site.clone()),
+            copied_to_sites: sites.iter().copied().cloned().collect(),
+            copied_to: targets.into_iter().map(|host| self.host(host)).collect(),
+            age_seconds: newest.map(|point| self.now.since(point.taken_at).as_secs()),
+            goal_seconds: goal.map(|goal| goal.as_secs()),
+            late: self.has_late_recovery_point(server),
+        })
+    }
+
+    fn shared_with(self, server: &decide::Server) -> Option<Vec<HostName>> {
+        let hosts = self.compute.sharing_hosts(server).map(|at| self.host(at.host));
+        self.compute.is_shared(&server.place).then(|| hosts.collect())
+    }
+
+    pub(crate) fn server_with_usage(self, server: &decide::Server, usage: Option<&Usage>) -> ServerWithUsage {
+        let storage = ServerStorage {
+            pool: server.place.pool.clone(),
+            kind: self.compute.pool(&server.place).map(|pool| pool.kind.name().into()),
+            provisioned_bytes: usage.map(|usage| usage.provisioned_bytes),
+            referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),
+            exclusive_bytes: usage.and_then(|usage| usage.exclusive_bytes),
+        };
+        ServerWithUsage {
+            server: self.server(server),
+            storage,
+            survival: None,
+            load: usage.map(|usage| self.resource_usage(usage)),
+        }
+    }
+
+    fn resource_usage(self, usage: &Usage) -> ServerLoad {
+        let processes = usage.processes.iter().map(|process| ServerProcess {
+            id: process.id,
+            name: escape_for_display(&process.name),
+            cpu_percent: f64::from(process.cpu_permille) / 10.0,
+            memory_bytes: process.memory_bytes,
+        });
+        let stale = usage.stale_millis.map(|millis| self.now.before(Duration::from_millis(millis)));
+        ServerLoad {
+            memory_bytes: usage.memory_bytes,
+            processes: processes.collect(),
+            stale_since: stale.map(Time::from),
+        }
+    }
+}
+
+fn own_rules(profile: &event::ServerSpec) -> Vec<(String, RuleMode)> {
+    profile.rules.modes.iter().map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect()
+}
+
+pub(super) fn server_stop(stop: event::Stop) -> ServerStop {
+    ServerStop { graceful: stop.is_graceful, grace_seconds: stop.grace_seconds, took_ms: stop.took_millis }
+}
