@@ -38,7 +38,7 @@ use ::bench::{bench, demo};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cli::{
     Failure, access, address, alerts, attacks, check, cluster, compute, feeds, geo, history, license, lists,
-    mail, notifications, output, partition, partners, projections, role, selftest, settings, setup, status,
+    mail, notifications, output, customer, partners, projections, role, selftest, settings, setup, status,
     token, top, user,
 };
 use log_format::event::AddressList;
@@ -199,7 +199,7 @@ enum Command {
     User(user::Command),
     /// Manage customers: their health, contacts and quotas, or suspend one
     #[command(subcommand)]
-    Customer(partition::Command),
+    Customer(customer::Command),
     /// Show what the servers of customers have used in a month, for billing
     ///
     /// Hours are counted while a server runs, but its disk and backups also count while it is
@@ -361,7 +361,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::License(command) => license::run(&command),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),
-        Command::Customer(command) => partition::run(&command),
+        Command::Customer(command) => customer::run(&command),
         Command::Usage(arguments) => compute::usage::run(&arguments),
         Command::Role(command) => role::run(&command),
         Command::Token(command) => token::run(&command),

@@ -142,8 +142,8 @@ impl App {
     }
 
     /// Takes one of the rations of a user and of a customer's partitions, if one is left.
-    pub(crate) fn take(&self, act: LimitedAction, user: UserId, partitions: &[String]) -> bool {
-        lock(&self.rate_limiter).take_for(act, Some(user), partitions, self.clock())
+    pub(crate) fn take(&self, act: LimitedAction, user: UserId, customers: &[String]) -> bool {
+        lock(&self.rate_limiter).take_for(act, Some(user), customers, self.clock())
     }
 
     /// Counts a connection that found no place, and logs that once a minute.

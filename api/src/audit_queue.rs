@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
-use projections::decide::{CommandBody, customer_partitions};
+use projections::decide::{CommandBody, rate_limited_customers};
 use tokio::time::Instant;
 
 use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
@@ -63,8 +63,8 @@ impl AuditQueue {
         if note.requested.is_none() {
             return self.rate_limiter.take(user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::NamedUsers), now);
         }
-        let partitions = user.map(|user| customer_partitions(&user.partitions)).unwrap_or_default();
-        self.rate_limiter.take_for(LimitedAction::Refusal, user.map(|user| user.id), partitions, now)
+        let customers = user.map(|user| rate_limited_customers(&user.customers)).unwrap_or_default();
+        self.rate_limiter.take_for(LimitedAction::Refusal, user.map(|user| user.id), customers, now)
     }
 }
 

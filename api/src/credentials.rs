@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{Factor, HostRole, PasswordLink, Sealed, TotpFailed};
 use log_format::ids::{LogIndex, SecretId, UserId};
-use projections::decide::{Caller, CommandBody, Refused, Rejection, User, customer_partitions};
+use projections::decide::{Caller, CommandBody, Refused, Rejection, User, rate_limited_customers};
 
 use crate::app::App;
 use crate::auth::{self, password, totp};
@@ -74,7 +74,7 @@ pub(crate) async fn reauthenticate(
 
 /// Ends the back-off after a right password or link.
 pub(crate) fn reset_back_off(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
-    if app.take(LimitedAction::BackOffReset, user.id, customer_partitions(&user.profile.partitions)) {
+    if app.take(LimitedAction::BackOffReset, user.id, rate_limited_customers(&user.profile.customers)) {
         app.auth.reset_back_off(from, account);
     }
 }

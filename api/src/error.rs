@@ -78,7 +78,7 @@ codes! {
     /// The caller's role or token does not allow it.
     Forbidden = "forbidden", FORBIDDEN, "You may not do that";
     /// The partition of the caller, or of the server that is to start, is suspended.
-    PartitionSuspended = "partition_suspended", FORBIDDEN, "This customer is suspended";
+    CustomerSuspended = "partition_suspended", FORBIDDEN, "This customer is suspended";
     /// The caller's role needs a second factor.
     SecondFactorMissing = "second_factor_missing", FORBIDDEN, "Set up a second factor first";
     /// A repeated request cannot get the secret of the first.
@@ -195,7 +195,7 @@ impl ApiError {
             ("wrong_password", _) => Self::new(Code::WrongPassword, detail),
             ("wrong_code", _) => Self::new(Code::WrongFactor, detail),
             ("link_void", _) => Self::new(Code::LinkVoid, detail),
-            ("partition_suspended", _) => Self::new(Code::PartitionSuspended, detail),
+            ("partition_suspended", _) => Self::new(Code::CustomerSuspended, detail),
             ("session_ended" | "token_ended", _) => Self::new(Code::Unauthenticated, detail),
             ("disk_low", _) => Self::new(Code::DiskLow, detail),
             ("too_many_attempts", _) => {

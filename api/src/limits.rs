@@ -39,7 +39,7 @@ pub struct Limits {
     /// Streams at once on this host of all customers.
     pub customer_streams: usize,
     /// Streams at once on this host of one customer's partition.
-    pub streams_per_partition: usize,
+    pub streams_per_customer: usize,
     /// Event streams at once of one session.
     pub streams_per_session: usize,
     /// Messages that wait for a slow reader of an event stream; beyond it the client is
@@ -72,7 +72,7 @@ impl Default for Limits {
             drain_time: Duration::from_secs(5),
             streams: 200,
             customer_streams: 400,
-            streams_per_partition: 64,
+            streams_per_customer: 64,
             streams_per_session: 8,
             stream_messages: 256,
             heartbeat: Duration::from_secs(15),

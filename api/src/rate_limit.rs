@@ -34,7 +34,7 @@ pub(crate) enum RateLimitKey {
     /// The acts of a user; `None`: of the host's own administrators.
     User(LimitedAction, Option<UserId>),
     /// The acts of all users of a customer's partition.
-    Partition(LimitedAction, String),
+    Customer(LimitedAction, String),
     /// The acts of all customers.
     AllCustomers(LimitedAction),
 }
@@ -46,13 +46,13 @@ impl RateLimitKey {
             Self::Anonymous | Self::NamedUsers => (20, 60_000),
             Self::ConnectionWarnings => (1, 60_000),
             Self::User(LimitedAction::Refusal, _) => (20, 1_000),
-            Self::Partition(LimitedAction::Refusal, _) => (100, 500),
+            Self::Customer(LimitedAction::Refusal, _) => (100, 500),
             Self::AllCustomers(LimitedAction::Refusal) => (500, 100),
             Self::User(LimitedAction::Record, _) => (1_000, 1_000),
-            Self::Partition(LimitedAction::Record, _) => (5_000, 250),
+            Self::Customer(LimitedAction::Record, _) => (5_000, 250),
             Self::AllCustomers(LimitedAction::Record) => (20_000, 20),
             Self::User(LimitedAction::BackOffReset, _) => (60, 1_000),
-            Self::Partition(LimitedAction::BackOffReset, _) => (300, 1_000),
+            Self::Customer(LimitedAction::BackOffReset, _) => (300, 1_000),
             Self::AllCustomers(LimitedAction::BackOffReset) => (1_000, 500),
         };
         (at_once, Duration::from_millis(millis))
@@ -76,7 +76,7 @@ impl RateLimiter {
         &mut self,
         action: LimitedAction,
         user: Option<UserId>,
-        partitions: &[String],
+        customers: &[String],
         now: Instant,
     ) -> bool {
         self.forget_whole(now);
@@ -84,7 +84,7 @@ impl RateLimiter {
         if self.whole_after(&own, 1, now).is_none() {
             return false;
         }
-        let payers = partitions.iter().map(|name| RateLimitKey::Partition(action, name.clone()));
+        let payers = customers.iter().map(|name| RateLimitKey::Customer(action, name.clone()));
         if let Some(payer) = payers.min_by_key(|key| self.0.get(key).copied()) {
             let cost = if self.whole_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
             if !self.spend(payer, cost, now) {
@@ -118,10 +118,10 @@ mod tests {
     use super::*;
 
     /// The changes that a user can make at once.
-    fn changes(rate_limiter: &mut RateLimiter, user: u8, partitions: &[&str], now: Instant) -> usize {
-        let partitions: Vec<String> = partitions.iter().map(|name| (*name).to_owned()).collect();
+    fn changes(rate_limiter: &mut RateLimiter, user: u8, customers: &[&str], now: Instant) -> usize {
+        let customers: Vec<String> = customers.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
-        (0..2_000).take_while(|_| rate_limiter.take_for(LimitedAction::Record, user, &partitions, now)).count()
+        (0..2_000).take_while(|_| rate_limiter.take_for(LimitedAction::Record, user, &customers, now)).count()
     }
 
     #[test]
@@ -132,9 +132,9 @@ mod tests {
     }
 
     #[test]
-    fn more_users_and_more_partitions_give_no_more_changes() {
+    fn more_users_and_more_customers_give_no_more_changes() {
         let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
-        let mut taken = |user, partitions: &[&str]| changes(&mut rate_limiter, user, partitions, now);
+        let mut taken = |user, customers: &[&str]| changes(&mut rate_limiter, user, customers, now);
         assert_eq!((0..20).map(|user| taken(user, &["bank"])).sum::<usize>(), 5_000);
         assert_eq!(taken(20, &["bank", "shop"]), 1_000);
         assert_eq!((21..40).map(|user| taken(user, &["shop"])).sum::<usize>(), 4_000);
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn many_busy_customers_slow_each_other_and_leave_the_others_their_changes() {
         let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
-        let mut taken = |user, partitions: &[&str]| changes(&mut rate_limiter, user, partitions, now);
+        let mut taken = |user, customers: &[&str]| changes(&mut rate_limiter, user, customers, now);
         let busy: usize = (0..50).map(|user| taken(user, &[&format!("loud-{}", user / 5)])).sum();
         assert_eq!(busy, 20_000 + 6 * 166);
         assert_eq!([taken(50, &["quiet"]), taken(51, &[])], [166, 1_000]);

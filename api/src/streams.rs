@@ -24,7 +24,7 @@ pub(crate) enum StreamOwner {
 #[derive(Debug, Default)]
 pub(crate) struct StreamSlot {
     _of_host: Option<OwnedSemaphorePermit>,
-    _of_partition: Option<OwnerSlot<String>>,
+    _of_customer: Option<OwnerSlot<String>>,
     _of_owner: Option<OwnerSlot<CredentialId>>,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Streams {
     limits: Limits,
     of_command_line: Arc<Semaphore>,
     of_provider: Arc<Semaphore>,
-    by_partition: OwnerSlots<String>,
+    by_customer: OwnerSlots<String>,
     by_owner: OwnerSlots<CredentialId>,
 }
 
@@ -42,32 +42,32 @@ impl Streams {
     /// None is open.
     pub(crate) fn new(limits: &Limits) -> Self {
         let [of_command_line, of_provider] = [(); 2].map(|()| Arc::new(Semaphore::new(limits.streams)));
-        let (by_partition, by_owner) = Default::default();
-        Self { limits: *limits, of_command_line, of_provider, by_partition, by_owner }
+        let (by_customer, by_owner) = Default::default();
+        Self { limits: *limits, of_command_line, of_provider, by_customer, by_owner }
     }
 
     /// Takes a place; `None` if the owner, its partitions or the host have none left.
     pub(crate) fn open(&self, owner: StreamOwner) -> Option<StreamSlot> {
-        let Limits { streams_per_session, streams_per_partition, customer_streams, .. } = self.limits;
+        let Limits { streams_per_session, streams_per_customer, customer_streams, .. } = self.limits;
         let one_of = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
-        let (id, most, partitions) = match owner {
+        let (id, most, customers) = match owner {
             StreamOwner::CommandLine => {
                 let _of_host = Some(one_of(&self.of_command_line)?);
                 return Some(StreamSlot { _of_host, ..StreamSlot::default() });
             }
             StreamOwner::OneTimeSession(session) => (session, streams_per_session, Vec::new()),
             // More sessions and tokens give a user no more of the host's places.
-            StreamOwner::User(user, partitions) => {
-                (CredentialId::new(user.get()), 2 * streams_per_session, partitions)
+            StreamOwner::User(user, customers) => {
+                (CredentialId::new(user.get()), 2 * streams_per_session, customers)
             }
         };
         let _of_owner = Some(self.by_owner.take(id, most)?);
-        if partitions.is_empty() {
+        if customers.is_empty() {
             let _of_host = Some(one_of(&self.of_provider)?);
-            return Some(StreamSlot { _of_host, _of_partition: None, _of_owner });
+            return Some(StreamSlot { _of_host, _of_customer: None, _of_owner });
         }
-        let share = self.by_partition.take_share(&partitions, streams_per_partition, customer_streams)?;
-        Some(StreamSlot { _of_host: None, _of_partition: Some(share), _of_owner })
+        let share = self.by_customer.take_share(&customers, streams_per_customer, customer_streams)?;
+        Some(StreamSlot { _of_host: None, _of_customer: Some(share), _of_owner })
     }
 }
 
@@ -78,10 +78,10 @@ mod tests {
     #[test]
     fn customers_leave_streams_for_each_other_the_provider_and_the_command_line() {
         let (streams, mut held) = (Streams::new(&Limits::default()), Vec::new());
-        let mut fill = |users: std::ops::Range<u8>, partitions: &[&str]| {
+        let mut fill = |users: std::ops::Range<u8>, customers: &[&str]| {
             let before = held.len();
             for user in users {
-                let names = || partitions.iter().map(|name| (*name).to_owned()).collect();
+                let names = || customers.iter().map(|name| (*name).to_owned()).collect();
                 let owner = || StreamOwner::User(UserId::new([user; 16]), names());
                 held.extend(std::iter::from_fn(|| streams.open(owner())));
             }

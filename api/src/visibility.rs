@@ -36,13 +36,13 @@ const FOR_CUSTOMERS: [Kind; 28] = [
     Kind::CertificateIssued,
     Kind::AlertsRaised,
     Kind::AlertsEnded,
-    Kind::PartitionCreated,
-    Kind::PartitionSuspended,
-    Kind::PartitionResumed,
+    Kind::CustomerCreated,
+    Kind::CustomerSuspended,
+    Kind::CustomerResumed,
     Kind::QuotasSet,
-    Kind::PartitionListed,
-    Kind::PartitionDelisted,
-    Kind::PartitionUnblocked,
+    Kind::CustomerListed,
+    Kind::CustomerDelisted,
+    Kind::CustomerUnblocked,
 ];
 
 /// A caller who reads.
@@ -54,7 +54,7 @@ pub(crate) struct Viewer<'a> {
 
 impl Viewer<'_> {
     pub(crate) fn sees_job(self, job: &Job) -> bool {
-        self.sees_partition(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition), job.started_at)
+        self.sees_customer(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer), job.started_at)
     }
 
     pub(crate) fn sees_message(self, message: &Message) -> bool {
@@ -73,10 +73,10 @@ impl Viewer<'_> {
             Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } | Topic::Alerts { .. } => {
                 false
             }
-            Topic::PartitionAttack { ref partition, .. }
-            | Topic::PartitionSummary { ref partition, .. }
-            | Topic::StaleDevices { ref partition, .. }
-            | Topic::PartitionAlerts { ref partition } => self.sees_partition(partition, message.queued_at),
+            Topic::CustomerAttack { ref customer, .. }
+            | Topic::CustomerSummary { ref customer, .. }
+            | Topic::StaleDevices { ref customer, .. }
+            | Topic::CustomerAlerts { ref customer } => self.sees_customer(customer, message.queued_at),
             Topic::Incident { .. } => message.to.is_none(),
             Topic::Attack { .. }
             | Topic::Summary { .. }
@@ -110,13 +110,13 @@ impl Viewer<'_> {
 
     /// An event that the caller sees may be about the servers of others too, as a run of a job is.
     fn sees_subject(self, subject: &EntrySubject, event: &Event) -> bool {
-        let is_own = |partition: &str| self.rights.reaches(partition);
+        let is_own = |customer: &str| self.rights.reaches(customer);
         if self.rights.reaches_all() {
             true
         } else if subject.kind == EntrySubjectKind::Server {
             let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
             let named = || named_customers(event).next().is_some() && named_customers(event).all(is_own);
-            present.map_or_else(named, |server| is_own(&server.profile.partition))
+            present.map_or_else(named, |server| is_own(&server.profile.customer))
         } else {
             subject.kind != EntrySubjectKind::Customer || is_own(&subject.id)
         }
@@ -124,14 +124,14 @@ impl Viewer<'_> {
 
     /// Whether a customer sees an event. Takes out what it says of others.
     fn redact_for_customer(self, event: &mut Event, at: Timestamp) -> bool {
-        let is_own = |name: &str| self.sees_partition(name, at);
+        let is_own = |name: &str| self.sees_customer(name, at);
         if let Event::Mail(event) = event
             && let MailEvent::AlertsRaised(AlertsRaised { alerts, .. })
             | MailEvent::AlertsEnded(AlertsEnded { alerts, .. }) = &mut **event
         {
             alerts.retain(|alert| {
                 alert.subject.kind == SubjectKind::Server
-                    && alert.servers.iter().all(|own| is_own(&own.partition))
+                    && alert.servers.iter().all(|own| is_own(&own.customer))
             });
         }
         if let Event::Compute(event) = event {
@@ -176,7 +176,7 @@ impl Viewer<'_> {
             alerts
                 .iter()
                 .flat_map(|alert| &alert.servers)
-                .any(|server| !self.sees_partition(&server.partition, at))
+                .any(|server| !self.sees_customer(&server.customer, at))
         };
         let Event::Mail(event) = event else {
             return matches!(event, Event::Compute(event) if !self.sees_compute(event, at));
@@ -188,9 +188,9 @@ impl Viewer<'_> {
 
     /// What is older than a partition belongs to a removed one of the same name, who may have
     /// come back under another.
-    pub(crate) fn sees_partition(self, name: &str, at: Timestamp) -> bool {
+    pub(crate) fn sees_customer(self, name: &str, at: Timestamp) -> bool {
         self.rights.reaches_all()
-            || (self.rights.reaches(name) && self.views.accounts.partition_since(name) <= at)
+            || (self.rights.reaches(name) && self.views.accounts.customer_since(name) <= at)
             || self.views.compute.returned_as(name, at).is_some_and(|present| self.rights.reaches(present))
     }
 
@@ -202,10 +202,10 @@ impl Viewer<'_> {
                 is_account_mail(topic)
                     || matches!(
                         topic,
-                        Topic::PartitionAttack { .. }
-                            | Topic::PartitionSummary { .. }
+                        Topic::CustomerAttack { .. }
+                            | Topic::CustomerSummary { .. }
                             | Topic::StaleDevices { .. }
-                            | Topic::PartitionAlerts { .. }
+                            | Topic::CustomerAlerts { .. }
                     )
             }),
             // The mail server's answer may quote the address.
@@ -230,20 +230,20 @@ impl Viewer<'_> {
     fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
         use ComputeEvent as E;
         let compute = &self.views.compute;
-        let partition = |name: &String| self.sees_partition(name, at);
-        let subject = |subject: &Subject| partition(&subject.partition);
+        let customer = |name: &String| self.sees_customer(name, at);
+        let subject = |subject: &Subject| customer(&subject.customer);
         let job = |id: JobId| compute.job(id).is_some_and(|job| self.sees_job(job));
         let batch = |id| compute.batch(id).is_some_and(|batch| batch.is_shown_to(self.rights));
-        let server = |id: ServerId| compute.server(id).is_some_and(|server| partition(&server.profile.partition));
-        let network = |name: &str| compute.network(name).is_some_and(|found| partition(&found.partition));
+        let server = |id: ServerId| compute.server(id).is_some_and(|server| customer(&server.profile.customer));
+        let network = |name: &str| compute.network(name).is_some_and(|found| customer(&found.customer));
         let offered = |offer: &ImageOffer| match offer {
             ImageOffer::All => true,
-            ImageOffer::Partitions(names) => names.iter().all(partition),
+            ImageOffer::Customers(names) => names.iter().all(customer),
         };
         match event {
-            E::ServerAdded(added) => partition(&added.profile.partition),
+            E::ServerAdded(added) => customer(&added.profile.customer),
             E::ServerChanged(changed) => {
-                partition(&changed.after.partition) && partition(&changed.before.partition)
+                customer(&changed.after.customer) && customer(&changed.before.customer)
             }
             E::ServerPowerSet(event) => subject(&event.subject),
             E::ServerObserved(event) => subject(&event.subject),
@@ -252,12 +252,12 @@ impl Viewer<'_> {
             E::ServerKept(event) => subject(&event.subject),
             E::ServerUndeleted(event) => subject(&event.subject),
             E::ServerPurged(event) => subject(&event.subject),
-            E::PartitionKept(_) | E::PartitionUndeleted(_) | E::PartitionPurged(_) => false,
+            E::CustomerKept(_) | E::CustomerUndeleted(_) | E::CustomerPurged(_) => false,
             E::ServerEntered(event) => subject(&event.subject),
-            E::CallRecordsSet(set) => set.partition.as_ref().is_none_or(partition),
-            E::PartitionDescribed(new) => partition(&new.partition),
+            E::CallRecordsSet(set) => set.customer.as_ref().is_none_or(customer),
+            E::CustomerDescribed(new) => customer(&new.customer),
             E::AcmeSet(_) => false,
-            E::CertificateNamesGiven(given) => partition(&given.partition),
+            E::CertificateNamesGiven(given) => customer(&given.customer),
             E::CertificateChanged(event) => event.server.as_ref().is_some_and(subject),
             E::CertificateIssued(event) => event.server.as_ref().is_some_and(subject),
             E::CertificateFailed(event) => {
@@ -271,7 +271,7 @@ impl Viewer<'_> {
             E::BatchAdvanced(event) => batch(event.batch),
             E::UpdateDefined(event) => batch(event.batch),
             E::BatchCancelled(event) => batch(event.batch),
-            E::CallsRead(read) => partition(&read.partition),
+            E::CallsRead(read) => customer(&read.customer),
             E::PacketsFiltered(event) => subject(&event.subject),
             E::SipAnswered(event) => subject(&event.subject),
             E::RecoveryPointLost(event) => subject(&event.subject),
@@ -281,7 +281,7 @@ impl Viewer<'_> {
             E::ServerLocationSet(event) => subject(&event.subject),
             E::PowerAtSiteSet(event) => subject(&event.subject),
             E::ServerImported(event) => subject(&event.subject),
-            E::RecoveryPointKept(kept) => partition(&kept.point.profile.partition),
+            E::RecoveryPointKept(kept) => customer(&kept.point.profile.customer),
             E::JobStarted(started) => {
                 started.subject.iter().all(subject)
                     && !matches!(&started.work, JobKind::AddImage { offer, .. } if !offered(offer))
@@ -303,7 +303,7 @@ impl Viewer<'_> {
                 noted.job.map_or_else(|| noted.leftovers.iter().all(|left| server(left.server)), job)
             }
             E::LeftoverRemoved(removed) => server(removed.leftover.server),
-            E::NetworkDefined(defined) => partition(&defined.network.partition),
+            E::NetworkDefined(defined) => customer(&defined.network.customer),
             E::NetworkRemoved(event) => network(&event.name),
             E::NetworkServicesSet(event) => network(&event.name),
             E::NetworkClassified(event) => network(&event.network),
@@ -323,29 +323,29 @@ impl Viewer<'_> {
             E::TestCallMade(event) => subject(&event.subject),
             E::DiallingLearned(event) => subject(&event.subject),
             E::TollsAllowed(event) => subject(&event.subject),
-            E::HomeCountrySet(set) => set.partition.as_ref().is_none_or(partition),
-            E::PartitionTollsSet(set) => partition(&set.partition),
+            E::HomeCountrySet(set) => set.customer.as_ref().is_none_or(customer),
+            E::CustomerTollsSet(set) => customer(&set.customer),
             E::BridgeObserved(event) => network(&event.network),
-            E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(partition),
-            E::PartitionListed(event) => partition(&event.partition),
-            E::PartitionDelisted(event) => partition(&event.partition),
-            E::PartitionUnblocked(event) => partition(&event.partition),
-            E::PartitionCountriesSet(event) => partition(&event.partition),
-            E::UnblockEnded(event) => event.partition.iter().all(partition),
-            E::NetworkOffered(event) => network(&event.name) && event.partition.iter().all(partition),
+            E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(customer),
+            E::CustomerListed(event) => customer(&event.customer),
+            E::CustomerDelisted(event) => customer(&event.customer),
+            E::CustomerUnblocked(event) => customer(&event.customer),
+            E::CustomerCountriesSet(event) => customer(&event.customer),
+            E::UnblockEnded(event) => event.customer.iter().all(customer),
+            E::NetworkOffered(event) => network(&event.name) && event.customer.iter().all(customer),
             E::UsageRecorded(event) => event.servers.iter().all(|row| subject(&row.subject)),
-            E::QuotasSet(set) => partition(&set.partition),
-            E::LimitsImposed(imposed) => partition(&imposed.partition),
+            E::QuotasSet(set) => customer(&set.customer),
+            E::LimitsImposed(imposed) => customer(&imposed.customer),
             E::VolumeMeasured(event) => subject(&event.subject),
             E::PhonesCounted(event) => subject(&event.subject),
             E::OutageEnded(event) => subject(&event.outage.subject),
             E::RepositoryLocated(_) | E::PublicAddressesFound(_) => false,
-            E::ServerRemembered(known) => partition(&known.profile.partition),
+            E::ServerRemembered(known) => customer(&known.profile.customer),
             E::JobCharged(_) => false,
             E::ImageDefined(defined) => offered(&defined.image.offer),
             E::ScheduleDefined(defined) => match &defined.schedule.selection {
                 Selection::All => true,
-                Selection::Partition(name) => partition(name),
+                Selection::Customer(name) => customer(name),
                 Selection::Listed(ids) => ids.iter().copied().all(server),
             },
             // Sites and repositories concern all partitions.

@@ -38,7 +38,8 @@ pub struct Manifest {
     /// Whether the server answered SIP when the snapshot was taken.
     pub answers_sip: bool,
     /// The partition that owns the server.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Whether the server is a container or a virtual machine.
     #[serde(with = "text")]
     pub engine: EngineKind,
@@ -118,7 +119,7 @@ impl Manifest {
         };
         let mut spec = ServerSpec {
             name: self.name.clone(),
-            partition: self.partition.clone(),
+            customer: self.customer.clone(),
             engine: self.engine,
             origin: self.origin.clone(),
             memory_bytes: self.memory_bytes,

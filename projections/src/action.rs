@@ -81,8 +81,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::FeedSubscribed => ("feed.subscribe", FEED),
         Kind::FeedUnsubscribed => ("feed.unsubscribe", FEED),
         Kind::FeedRefreshed | Kind::FeedFailed => ("feed.refresh", FEED),
-        Kind::PartitionCreated => ("partition.add", &[("partition", "partition")]),
-        Kind::PartitionRemoved => ("partition.remove", &[("partition", "partition")]),
+        Kind::CustomerCreated => ("partition.add", &[("partition", "partition")]),
+        Kind::CustomerRemoved => ("partition.remove", &[("partition", "partition")]),
         Kind::RoleDefined => ("role.add", &[("role", "role")]),
         Kind::RoleRemoved => ("role.remove", &[("role", "role")]),
         Kind::UserCreated => ("user.add", USER),
@@ -111,22 +111,22 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::NetworkServicesSet => ("network.set-services", &[("name", "network")]),
         Kind::NetworkPolicySet => ("network.set-policy", &[("name", "network")]),
         Kind::NetworkReachSet => ("network.set-reach", &[("name", "network")]),
-        Kind::PartitionSuspended => ("partition.suspend", &[("partition", "partition")]),
-        Kind::PartitionResumed => ("partition.resume", &[("partition", "partition")]),
-        Kind::PartitionListed => ("partition.list-add", &[("network", "address")]),
-        Kind::PartitionDelisted => ("partition.list-remove", &[("network", "address")]),
-        Kind::PartitionUnblocked => ("partition.unblock", &[("source", "address")]),
-        Kind::PartitionCountriesSet => ("partition.set-countries", &[("partition", "partition")]),
+        Kind::CustomerSuspended => ("partition.suspend", &[("partition", "partition")]),
+        Kind::CustomerResumed => ("partition.resume", &[("partition", "partition")]),
+        Kind::CustomerListed => ("partition.list-add", &[("network", "address")]),
+        Kind::CustomerDelisted => ("partition.list-remove", &[("network", "address")]),
+        Kind::CustomerUnblocked => ("partition.unblock", &[("source", "address")]),
+        Kind::CustomerCountriesSet => ("partition.set-countries", &[("partition", "partition")]),
         Kind::NetworkOffered => ("network.offer", &[("network", "network")]),
         Kind::NetworkFenceSet => ("network.fence", &[("network", "name")]),
         Kind::ServerRanAlone => ("vps.run-alone", SERVER),
         Kind::ServerUndeleted => ("vps.undelete", SERVER),
         Kind::ServerPurged => ("vps.purge", SERVER),
-        Kind::PartitionUndeleted => ("partition.undelete", &[("partition", "partition")]),
-        Kind::PartitionPurged => ("partition.purge", &[("former", "partition")]),
+        Kind::CustomerUndeleted => ("partition.undelete", &[("partition", "partition")]),
+        Kind::CustomerPurged => ("partition.purge", &[("former", "partition")]),
         Kind::HostReplaced => ("host.replace", HOST),
         Kind::HostRenumbered => ("host.renumber", HOST),
-        Kind::ServerKept | Kind::PartitionKept => return None,
+        Kind::ServerKept | Kind::CustomerKept => return None,
         Kind::NetworkRoutingSet => ("network.route", &[("network", "name")]),
         Kind::ForwardSet => ("vps.forward", &[("vps", "vps")]),
         Kind::UnblockEnded | Kind::UsageRecorded => return None,
@@ -138,7 +138,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ChoicesFound => ("cluster.keep-choices", &[]),
         Kind::DefaultsSet => ("readiness.set-defaults", &[]),
         Kind::CallRecordsSet => ("calls.set", &[("partition", "partition")]),
-        Kind::PartitionDescribed => ("partition.describe", &[("partition", "partition")]),
+        Kind::CustomerDescribed => ("partition.describe", &[("partition", "partition")]),
         Kind::BatchOrdered => ("batch.order", &[("batch", "batch")]),
         Kind::BatchCancelled => ("batch.cancel", &[("batch", "batch")]),
         Kind::AcmeSet => ("certificate.set-acme", &[]),
@@ -153,7 +153,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::HomeCountrySet => ("calls.set-home", &[("partition", "partition")]),
         Kind::TollsAllowed => ("vps.allow-calls", SERVER),
         Kind::UpdateDefined => return None,
-        Kind::PartitionTollsSet => ("partition.tolls", &[("partition", "partition")]),
+        Kind::CustomerTollsSet => ("partition.tolls", &[("partition", "partition")]),
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
         Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested | Kind::MailTestRefused => {
             return None;
@@ -244,7 +244,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
 pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     // A description whose texts expire has a lasting copy beside it.
     let is_copied =
-        |own: &&Recorded| own.event.kind() == Kind::PartitionDescribed && own.class().is_erasable();
+        |own: &&Recorded| own.event.kind() == Kind::CustomerDescribed && own.class().is_erasable();
     envelope.events.iter().filter(move |own| !is_copied(own)).map(|recorded| &recorded.event)
 }
 
@@ -287,38 +287,38 @@ pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
 
 /// The partition of the virtual server or the quota that an event is about.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
-pub(crate) fn partition_of_server(event: &Event) -> Option<&String> {
+pub(crate) fn customer_of_server(event: &Event) -> Option<&String> {
     let Event::Compute(event) = event else { return None };
     match &**event {
-        ComputeEvent::ServerAdded(added) => Some(&added.profile.partition),
+        ComputeEvent::ServerAdded(added) => Some(&added.profile.customer),
         // The record of a move to another partition names both, so it is the provider's.
         ComputeEvent::ServerChanged(changed) => {
-            Some(&changed.after.partition).filter(|after| **after == changed.before.partition)
+            Some(&changed.after.customer).filter(|after| **after == changed.before.customer)
         }
-        ComputeEvent::PartitionListed(listed) => Some(&listed.partition),
-        ComputeEvent::PartitionDelisted(delisted) => Some(&delisted.partition),
-        ComputeEvent::PartitionUnblocked(unblocked) => Some(&unblocked.partition),
-        ComputeEvent::PartitionCountriesSet(set) => Some(&set.partition),
-        ComputeEvent::ServerPowerSet(set) => Some(&set.subject.partition),
-        ComputeEvent::ServerMoved(moved) => Some(&moved.subject.partition),
-        ComputeEvent::ServerRemoved(removed) => Some(&removed.subject.partition),
-        ComputeEvent::ServerEntered(entered) => Some(&entered.subject.partition),
-        ComputeEvent::ForwardSet(set) => Some(&set.subject.partition),
-        ComputeEvent::PacketsFiltered(filtered) => Some(&filtered.subject.partition),
-        ComputeEvent::SnapshotRemoved(removed) => Some(&removed.subject.partition),
-        ComputeEvent::QuotasSet(set) => Some(&set.partition),
-        ComputeEvent::CallRecordsSet(set) => set.partition.as_ref(),
-        ComputeEvent::HomeCountrySet(set) => set.partition.as_ref(),
-        ComputeEvent::TollsAllowed(allowed) => Some(&allowed.subject.partition),
-        ComputeEvent::PartitionTollsSet(set) => Some(&set.partition),
-        ComputeEvent::CertificateNamesGiven(given) => Some(&given.partition),
-        ComputeEvent::CertificateChanged(changed) => Some(&changed.server.as_ref()?.partition),
-        ComputeEvent::CallsRead(read) => Some(&read.partition),
-        ComputeEvent::LimitsImposed(imposed) => Some(&imposed.partition),
-        ComputeEvent::ServerLocationSet(set) => Some(&set.subject.partition),
-        ComputeEvent::RecoveryPointLost(lost) => Some(&lost.subject.partition),
-        ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
-        ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
+        ComputeEvent::CustomerListed(listed) => Some(&listed.customer),
+        ComputeEvent::CustomerDelisted(delisted) => Some(&delisted.customer),
+        ComputeEvent::CustomerUnblocked(unblocked) => Some(&unblocked.customer),
+        ComputeEvent::CustomerCountriesSet(set) => Some(&set.customer),
+        ComputeEvent::ServerPowerSet(set) => Some(&set.subject.customer),
+        ComputeEvent::ServerMoved(moved) => Some(&moved.subject.customer),
+        ComputeEvent::ServerRemoved(removed) => Some(&removed.subject.customer),
+        ComputeEvent::ServerEntered(entered) => Some(&entered.subject.customer),
+        ComputeEvent::ForwardSet(set) => Some(&set.subject.customer),
+        ComputeEvent::PacketsFiltered(filtered) => Some(&filtered.subject.customer),
+        ComputeEvent::SnapshotRemoved(removed) => Some(&removed.subject.customer),
+        ComputeEvent::QuotasSet(set) => Some(&set.customer),
+        ComputeEvent::CallRecordsSet(set) => set.customer.as_ref(),
+        ComputeEvent::HomeCountrySet(set) => set.customer.as_ref(),
+        ComputeEvent::TollsAllowed(allowed) => Some(&allowed.subject.customer),
+        ComputeEvent::CustomerTollsSet(set) => Some(&set.customer),
+        ComputeEvent::CertificateNamesGiven(given) => Some(&given.customer),
+        ComputeEvent::CertificateChanged(changed) => Some(&changed.server.as_ref()?.customer),
+        ComputeEvent::CallsRead(read) => Some(&read.customer),
+        ComputeEvent::LimitsImposed(imposed) => Some(&imposed.customer),
+        ComputeEvent::ServerLocationSet(set) => Some(&set.subject.customer),
+        ComputeEvent::RecoveryPointLost(lost) => Some(&lost.subject.customer),
+        ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.customer),
+        ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.customer),
         _ => None,
     }
 }

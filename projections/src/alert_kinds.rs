@@ -372,7 +372,7 @@ pub fn fits_an_event(alerts: &[Alert]) -> usize {
             &alert.remedy,
         ];
         let servers =
-            alert.servers.iter().map(|server| OVERHEAD + server.name.len() + server.partition.len());
+            alert.servers.iter().map(|server| OVERHEAD + server.name.len() + server.customer.len());
         2 * OVERHEAD + texts.iter().map(|text| text.len()).chain(servers).sum::<usize>()
     };
     let mut sum = 0;

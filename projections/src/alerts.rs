@@ -161,7 +161,7 @@ fn cut(text: &str) -> String {
 /// An alert's sentence with its error and its servers, for a reader who sees these partitions.
 pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
-    let seen = Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.partition)));
+    let seen = Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.customer)));
     if !alert.error.is_empty() && seen.len() == alert.servers.len() {
         sentence = format!("{sentence}: {}", alert.error);
     }
@@ -173,21 +173,21 @@ pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
 
 /// Such as "3 servers of 2 customers: pbx1, pbx2 (acme), pbx3 (city-bank)".
 fn servers_text(servers: &[&Subject]) -> String {
-    let mut by_partition: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut by_customer: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for server in servers {
-        by_partition.entry(&server.partition).or_default().push(&server.name);
+        by_customer.entry(&server.customer).or_default().push(&server.name);
     }
     let mut left = MAX_NAMED_SERVERS;
-    let mut groups = Vec::from_iter(by_partition.iter_mut().map_while(|(partition, names)| {
+    let mut groups = Vec::from_iter(by_customer.iter_mut().map_while(|(customer, names)| {
         names.sort_unstable();
         names.truncate(left);
         left -= names.len();
-        (!names.is_empty()).then(|| format!("{} ({partition})", names.join(", ")))
+        (!names.is_empty()).then(|| format!("{} ({customer})", names.join(", ")))
     }));
     groups.extend((MAX_NAMED_SERVERS < servers.len()).then(|| "and more".to_owned()));
     let counted = |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
-    let customers = by_partition.keys().filter(|partition| **partition != SYSTEM).count();
+    let customers = by_customer.keys().filter(|customer| **customer != SYSTEM).count();
     let whose =
         if customers == 0 { String::new() } else { format!(" of {}", counted(customers, "customer")) };
     format!("{at_least}{}{whose}: {}", counted(servers.len(), "server"), groups.join(", "))
@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {
-        let subject = |(name, partition)| Subject { id: ServerId::new([1; 16]), name, partition };
+        let subject = |(name, customer)| Subject { id: ServerId::new([1; 16]), name, customer };
         let alert = AlertTarget::host(HostId::new(1), "h1").alert(AlertKind::HostInactive, "h1 is down", "");
         Alert { servers: servers.map(subject).collect(), ..with_error(alert, "no route") }
     }
@@ -209,11 +209,11 @@ mod tests {
     #[test]
     fn a_sentence_names_only_the_servers_and_errors_that_its_reader_may_see() {
         let servers = [("b", "acme"), ("c", "bank"), ("a", "acme")];
-        let alert = dead_host(servers.into_iter().map(|(name, partition)| (name.into(), partition.into())));
+        let alert = dead_host(servers.into_iter().map(|(name, customer)| (name.into(), customer.into())));
         let whole = "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
         assert_eq!(sentence(&alert, |_| true), whole);
         let own = "h1 is down; this affects 1 server of 1 customer: c (bank)";
-        assert_eq!(sentence(&alert, |partition| partition == "bank"), own);
+        assert_eq!(sentence(&alert, |customer| customer == "bank"), own);
         assert_eq!(sentence(&alert, |_| false), "h1 is down");
     }
 

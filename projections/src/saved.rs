@@ -18,11 +18,11 @@ pub const FORM: u32 = 2;
 impl ReadModels {
     /// What older states must forget.
     pub fn forgotten(&self) -> Forgotten {
-        let since = |name: &String| (name.clone(), self.accounts.partition_since(name));
+        let since = |name: &String| (name.clone(), self.accounts.customer_since(name));
         Forgotten {
             erasure: self.history.erased(),
             covers_old_events: self.accounts.do_old_events_expire(),
-            customers: self.compute.descriptions().map(|own| since(&own.partition)).collect(),
+            customers: self.compute.descriptions().map(|own| since(&own.customer)).collect(),
             kept: self.compute.removal_times().collect(),
         }
     }

@@ -140,7 +140,7 @@ impl<'a> Subjects<'a> {
     }
 
     fn server(&mut self, server: &'a Subject) -> &mut Self {
-        self.and([EventSubject::Server(server.id, Some(&server.name))]).customer(&server.partition)
+        self.and([EventSubject::Server(server.id, Some(&server.name))]).customer(&server.customer)
     }
 
     fn servers(&mut self, servers: impl IntoIterator<Item = &'a Subject>) -> &mut Self {
@@ -148,15 +148,15 @@ impl<'a> Subjects<'a> {
     }
 
     fn spec(&mut self, id: ServerId, spec: &'a ServerSpec) -> &mut Self {
-        self.and([EventSubject::Server(id, Some(&spec.name))]).customer(&spec.partition)
+        self.and([EventSubject::Server(id, Some(&spec.name))]).customer(&spec.customer)
     }
 
     fn person(&mut self, user: &'a Person) -> &mut Self {
-        self.and([EventSubject::User(user.id, &user.email)]).named_customers(&user.partitions)
+        self.and([EventSubject::User(user.id, &user.email)]).named_customers(&user.customers)
     }
 
     fn profile(&mut self, id: UserId, profile: &'a Profile) -> &mut Self {
-        self.and([EventSubject::User(id, &profile.email)]).named_customers(&profile.partitions)
+        self.and([EventSubject::User(id, &profile.email)]).named_customers(&profile.customers)
     }
 
     /// What a user does need not concern all customers that he reaches.
@@ -195,12 +195,12 @@ impl<'a> Subjects<'a> {
     fn of_account(&mut self, event: &'a AccountEvent) -> &mut Self {
         use AccountEvent as E;
         match event {
-            E::PartitionCreated(event) => self.customer(&event.partition),
-            E::PartitionRemoved(event) => self.customer(&event.partition),
-            E::PartitionSuspended(event) => self.customer(&event.partition).ids(&event.running),
-            E::PartitionResumed(event) => self.customer(&event.partition),
-            E::RoleDefined(event) => self.customer(&event.role.partition),
-            E::RoleRemoved(event) => self.customer(&event.role.partition),
+            E::CustomerCreated(event) => self.customer(&event.customer),
+            E::CustomerRemoved(event) => self.customer(&event.customer),
+            E::CustomerSuspended(event) => self.customer(&event.customer).ids(&event.running),
+            E::CustomerResumed(event) => self.customer(&event.customer),
+            E::RoleDefined(event) => self.customer(&event.role.customer),
+            E::RoleRemoved(event) => self.customer(&event.role.customer),
             E::UserCreated(event) => self.profile(event.user, &event.profile),
             E::UserChanged(event) => {
                 self.profile(event.user, &event.after).profile(event.user, &event.before)
@@ -280,8 +280,8 @@ impl<'a> Subjects<'a> {
             E::TestCallMade(event) => self.server(&event.subject).and(event.job.map(EventSubject::Task)),
             E::DiallingLearned(event) => self.server(&event.subject),
             E::TollsAllowed(event) => self.server(&event.subject),
-            E::HomeCountrySet(event) => self.named_customers(&event.partition),
-            E::PartitionTollsSet(event) => self.named_customers([&event.partition]),
+            E::HomeCountrySet(event) => self.named_customers(&event.customer),
+            E::CustomerTollsSet(event) => self.named_customers([&event.customer]),
             E::CertificateInstalled(event) => self.server(&event.subject),
             E::CertificateNoted(event) => self.server(&event.subject),
             E::KeysExposed(event) => self.server(&event.subject),
@@ -326,25 +326,25 @@ impl<'a> Subjects<'a> {
             E::SpentPointsRemoved(event) => self.ids(&event.servers).host(event.host),
             E::ScheduleDefined(event) => match &event.schedule.selection {
                 Selection::All => self,
-                Selection::Partition(name) => self.customer(name),
+                Selection::Customer(name) => self.customer(name),
                 Selection::Listed(ids) => self.ids(ids),
             },
-            E::QuotasSet(event) => self.customer(&event.partition),
-            E::PartitionCountriesSet(event) => self.customer(&event.partition),
-            E::PartitionDescribed(event) => self.customer(&event.partition),
-            E::PartitionKept(event) => self.customer(&event.partition),
-            E::PartitionUndeleted(event) => self.customer(&event.partition),
-            E::CertificateNamesGiven(event) => self.customer(&event.partition),
-            E::CallsRead(event) => self.customer(&event.partition),
-            E::PartitionPurged(event) => self.customer(&event.former),
-            E::LimitsImposed(event) => self.ids(&event.server).customer(&event.partition),
-            E::CallRecordsSet(event) => self.named_customers(&event.partition),
-            E::NetworkOffered(event) => self.named_customers(&event.partition),
-            E::NetworkDefined(event) => self.customer(&event.network.partition),
-            E::PartitionListed(event) => self.address(event.network).customer(&event.partition),
-            E::PartitionDelisted(event) => self.address(event.network).customer(&event.partition),
-            E::PartitionUnblocked(event) => self.address(event.source).customer(&event.partition),
-            E::UnblockEnded(event) => self.address(event.source).named_customers(&event.partition),
+            E::QuotasSet(event) => self.customer(&event.customer),
+            E::CustomerCountriesSet(event) => self.customer(&event.customer),
+            E::CustomerDescribed(event) => self.customer(&event.customer),
+            E::CustomerKept(event) => self.customer(&event.customer),
+            E::CustomerUndeleted(event) => self.customer(&event.customer),
+            E::CertificateNamesGiven(event) => self.customer(&event.customer),
+            E::CallsRead(event) => self.customer(&event.customer),
+            E::CustomerPurged(event) => self.customer(&event.former),
+            E::LimitsImposed(event) => self.ids(&event.server).customer(&event.customer),
+            E::CallRecordsSet(event) => self.named_customers(&event.customer),
+            E::NetworkOffered(event) => self.named_customers(&event.customer),
+            E::NetworkDefined(event) => self.customer(&event.network.customer),
+            E::CustomerListed(event) => self.address(event.network).customer(&event.customer),
+            E::CustomerDelisted(event) => self.address(event.network).customer(&event.customer),
+            E::CustomerUnblocked(event) => self.address(event.source).customer(&event.customer),
+            E::UnblockEnded(event) => self.address(event.source).named_customers(&event.customer),
             E::HostCapabilitiesReported(event) => self.host(event.host),
             E::BridgeObserved(event) => self.host(event.host),
             E::CapacityMeasured(event) => self.host(event.host),

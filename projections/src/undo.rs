@@ -28,12 +28,12 @@ impl Undo {
     #[expect(clippy::match_same_arms, reason = "the same answer has different reasons")]
     pub const fn of(kind: Kind) -> Self {
         match kind {
-            Kind::PartitionSuspended
+            Kind::CustomerSuspended
             | Kind::QuotasSet
             | Kind::LimitsImposed
-            | Kind::PartitionDescribed
+            | Kind::CustomerDescribed
             | Kind::CallRecordsSet
-            | Kind::PartitionTollsSet
+            | Kind::CustomerTollsSet
             | Kind::CallBaselineLearned
             | Kind::DiallingLearned
             | Kind::HomeCountrySet
@@ -42,11 +42,11 @@ impl Undo {
             | Kind::TestCallMade
             | Kind::SipAnswered
             | Kind::CertificateNamesGiven
-            | Kind::PartitionListed
-            | Kind::PartitionCountriesSet
+            | Kind::CustomerListed
+            | Kind::CustomerCountriesSet
             | Kind::NetworkOffered
             | Kind::ImageDefined => Self::Restored,
-            Kind::PartitionCreated
+            Kind::CustomerCreated
             | Kind::RoleDefined
             | Kind::UserCreated
             | Kind::UserChanged
@@ -64,7 +64,7 @@ impl Undo {
             | Kind::FailoverSet
             | Kind::DefaultsFollowed
             | Kind::ForwardSet
-            | Kind::PartitionUnblocked
+            | Kind::CustomerUnblocked
             | Kind::CertificateChanged => Self::Repeated,
             Kind::AttackObserved
             | Kind::NoteObserved
@@ -89,8 +89,8 @@ impl Undo {
             | Kind::AlertsRaised
             | Kind::AlertsEnded => Self::Remains,
             // What these have taken away stays away.
-            Kind::PartitionResumed
-            | Kind::PartitionDelisted
+            Kind::CustomerResumed
+            | Kind::CustomerDelisted
             | Kind::UnblockEnded
             | Kind::RoleRemoved
             | Kind::UserRemoved
@@ -102,7 +102,7 @@ impl Undo {
             | Kind::RecoveryPointLost
             | Kind::SpentPointsRemoved
             | Kind::ServerPurged
-            | Kind::PartitionPurged => Self::Remains,
+            | Kind::CustomerPurged => Self::Remains,
             Kind::ServerObserved
             | Kind::ServerMoved
             | Kind::VolumeMeasured
@@ -143,7 +143,7 @@ impl Undo {
                 Self::Lost("a user who comes back is a new one, and chooses his mails again")
             }
             // The steps of tasks, which have ended by the time of a removal, and those of the undo.
-            Kind::PartitionRemoved
+            Kind::CustomerRemoved
             | Kind::ServerRemoved
             | Kind::JobStepDone
             | Kind::JobStepFailed
@@ -162,8 +162,8 @@ impl Undo {
             | Kind::ServerRanAlone
             | Kind::ServerKept
             | Kind::ServerUndeleted
-            | Kind::PartitionKept
-            | Kind::PartitionUndeleted
+            | Kind::CustomerKept
+            | Kind::CustomerUndeleted
             | Kind::UpdateDefined => Self::Unconcerned,
             // Those of the cluster, its hosts, its sites and its protection.
             Kind::AuthFailuresCounted

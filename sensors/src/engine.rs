@@ -375,7 +375,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) -> bool {
         let passes =
-            || self.prepared.policy.partitions.lets_through(source, to) || self.effects.is_reached(to);
+            || self.prepared.policy.customers.lets_through(source, to) || self.effects.is_reached(to);
         match self.blocked.check(source, seen.now, passes) {
             FirstCheck::NotBlocked => false,
             FirstCheck::Expired => {

@@ -28,7 +28,7 @@ mod keyed;
 mod observation;
 mod packet;
 mod paged;
-pub mod partitions;
+pub mod customers;
 mod pcap_file;
 mod policy;
 mod prefetch;

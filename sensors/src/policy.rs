@@ -105,7 +105,8 @@ pub struct Policy {
     pub allowlist: Vec<IpNet>,
     /// Sources that partitions let through to their own systems. Those that they allow count as
     /// allowlisted there.
-    pub partitions: crate::partitions::PartitionPasses,
+    #[serde(rename = "partitions")]
+    pub customers: crate::customers::CustomerPasses,
     /// Networks without any host. A source that sends there is scanning.
     pub decoys: Vec<IpNet>,
     /// Users that do not exist. A source that asks for one is guessing.
@@ -250,7 +251,7 @@ impl Default for Policy {
             agent_soft_block_seconds: 300,
             never: Vec::new(),
             allowed: Vec::new(),
-            partitions: Default::default(),
+            customers: Default::default(),
             decoys: Vec::new(),
             canary_users: Vec::new(),
             protected: Vec::new(),

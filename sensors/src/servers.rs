@@ -15,7 +15,8 @@ use crate::keyed::Key;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct VirtualServer {
     /// The partition that owns the server.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The server's addresses, the primary one first. No other server has them.
     pub addresses: Vec<IpAddr>,
     /// The further source addresses that the server may use, such as those behind a router.
@@ -82,8 +83,8 @@ impl ServerLookup {
     }
 
     /// The partition of the server that has this address.
-    pub(crate) fn partition_of(&self, address: IpAddr) -> Option<&str> {
-        Some(&self.all.get(*self.by_address.get(&address)?)?.partition)
+    pub(crate) fn customer_of(&self, address: IpAddr) -> Option<&str> {
+        Some(&self.all.get(*self.by_address.get(&address)?)?.customer)
     }
 
     /// The card whose MAC address is the frame's source.

@@ -21,7 +21,7 @@ mod netlink;
 mod nft;
 mod notices;
 mod parse;
-mod partition_script;
+mod customer_script;
 mod privilege;
 mod ranges;
 mod script;
@@ -42,7 +42,7 @@ pub use layout::{DeviceName, Layout, LayoutError, MAX_DEVICES, RateLimited, Tabl
 pub use netlink::NetlinkError;
 pub use nft::NftError;
 pub use notices::Notices;
-pub use partition_script::sets_of as sets_of_countries;
+pub use customer_script::sets_of as sets_of_countries;
 pub use sets::PROVISIONAL_SIZE;
 pub use transaction::TransactionError;
 
@@ -429,10 +429,10 @@ impl Firewall {
 
     /// Holds the networks of these countries for the rules of partitions, and no others. They are
     /// loaded by [`Firewall::step_countries`]; a partition's countries apply once all are there.
-    pub fn set_partition_countries(&mut self, networks: CountryNetworks) -> Result<(), FirewallError> {
+    pub fn set_customer_countries(&mut self, networks: CountryNetworks) -> Result<(), FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(()),
-            State::Acting(kernel) => kernel.set_partition_countries(networks),
+            State::Acting(kernel) => kernel.set_customer_countries(networks),
         }
     }
 

@@ -66,14 +66,14 @@ impl Kind {
 pub struct Folder {
     /// The partition that owned the system when the folder was begun. After `~`, a time may follow
     /// that tells it from others of that name.
-    pub partition: String,
+    pub customer: String,
     /// A server's id, or a network with `_` for its slash.
     pub system: String,
 }
 
 impl Folder {
     fn customer(&self) -> &str {
-        self.partition.split_once('~').map_or(&self.partition, |(name, _)| name)
+        self.customer.split_once('~').map_or(&self.customer, |(name, _)| name)
     }
 }
 
@@ -202,9 +202,9 @@ impl Store {
     /// Lists what the directory has. It is made with the first record.
     pub fn open(root: PathBuf) -> Self {
         let folders = entries(&root).filter_map(|(name, entry)| {
-            let (system, partition) = name.split_once('@')?;
+            let (system, customer) = name.split_once('@')?;
             Some((
-                Folder { partition: partition.to_owned(), system: system.to_owned() },
+                Folder { customer: customer.to_owned(), system: system.to_owned() },
                 Files::read(entry.path()),
             ))
         });
@@ -222,7 +222,7 @@ impl Store {
     }
 
     pub(crate) fn files(&mut self, folder: &Folder) -> &mut Files {
-        let path = || self.root.join(format!("{}@{}", folder.system, folder.partition));
+        let path = || self.root.join(format!("{}@{}", folder.system, folder.customer));
         self.folders.entry(folder.clone()).or_insert_with(|| Files { path: path(), ..Files::default() })
     }
 

@@ -69,8 +69,8 @@ const TABLE: Table<protection::Block, 6> = Table {
 };
 
 pub fn list(arguments: &List) -> Result<(), Failure> {
-    if let Some(partition) = arguments.within.at(&arguments.host) {
-        return partition.blocks(arguments.limit, arguments.format);
+    if let Some(customer) = arguments.within.at(&arguments.host) {
+        return customer.blocks(arguments.limit, arguments.format);
     }
     TABLE.print_pages(&arguments.host, "/blocks?", arguments.limit, arguments.format).map(drop)
 }
@@ -126,8 +126,8 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
 
 pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
     let Unblock { addresses, allow_for, within, host } = arguments;
-    if let Some(partition) = within.at(host) {
-        return partition.unblock(addresses, *allow_for);
+    if let Some(customer) = within.at(host) {
+        return customer.unblock(addresses, *allow_for);
     }
     let count = addresses.len();
     if MAX_UNBLOCKED < count {

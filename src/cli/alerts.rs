@@ -111,7 +111,7 @@ fn row(row: &AffectedServer) -> Option<String> {
         .map(|age| format!(", recovery point {} old", format_seconds(age)))
         .unwrap_or_default();
     let (name, outcome) =
-        (format!("{} ({})", row.server.name, row.partition), spaced(row.fate.as_ref()?.as_str()));
+        (format!("{} ({})", row.server.name, row.customer), spaced(row.fate.as_ref()?.as_str()));
     Some(format!("\n    {}", plain(&format!("{name:<32} {outcome}{to}{hold}{age}"))))
 }
 

@@ -28,7 +28,7 @@ pub mod lists;
 pub mod mail;
 pub mod notifications;
 pub mod output;
-pub mod partition;
+pub mod customer;
 pub mod partners;
 pub mod progress;
 pub mod projections;

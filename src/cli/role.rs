@@ -49,8 +49,8 @@ pub enum Command {
         #[arg(long = "privilege", value_name = "PRIVILEGE", required = true, num_args = 1.., value_delimiter = ',', value_parser = privileges())]
         privileges: Vec<String>,
         /// Customer that owns the role. A role of system can be given for every customer
-        #[arg(long = "customer", value_name = "NAME", default_value = "system")]
-        partition: String,
+        #[arg(id = "partition", long = "customer", value_name = "NAME", default_value = "system")]
+        customer: String,
         /// Its users must sign in with a second factor
         #[arg(long)]
         require_second_factor: bool,
@@ -82,10 +82,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 }
             }
         }
-        Command::Add { role: Named { name, host }, privileges, partition, require_second_factor } => {
+        Command::Add { role: Named { name, host }, privileges, customer, require_second_factor } => {
             let body = PostRole {
                 name: name.clone(),
-                partition: Some(partition.clone()),
+                customer: Some(customer.clone()),
                 privileges: privileges.iter().cloned().map(Privilege).collect(),
                 needs_second_factor: *require_second_factor,
             };
@@ -104,7 +104,7 @@ fn row(role: &Role) -> [String; 6] {
     [
         role.name.clone(),
         if role.built_in { "built-in" } else { "custom" }.to_owned(),
-        role.partition.clone(),
+        role.customer.clone(),
         role.users.to_string(),
         if role.needs_second_factor { "required" } else { "optional" }.to_owned(),
         joined(&Vec::from_iter(role.privileges.iter().map(|Privilege(name)| name)), "none"),

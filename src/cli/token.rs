@@ -75,8 +75,8 @@ pub struct Create {
     #[arg(long)]
     read_only: bool,
     /// The token works only for this customer. Repeat for more
-    #[arg(long = "customer", value_name = "NAME", value_delimiter = ',')]
-    partitions: Vec<String>,
+    #[arg(id = "partitions", long = "customer", value_name = "NAME", value_delimiter = ',')]
+    customers: Vec<String>,
     /// The token works only from this address or network, such as 10.0.0.0/24. Repeat for more
     #[arg(long = "from", value_name = "NETWORK", value_delimiter = ',')]
     networks: Vec<String>,
@@ -115,11 +115,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn create(arguments: &Create) -> Result<(), Failure> {
-    let Create { name, user, read_only, partitions, networks, seconds, host } = arguments;
+    let Create { name, user, read_only, customers, networks, seconds, host } = arguments;
     let body = PostApiToken {
         name: name.clone(),
         read_only: *read_only,
-        partitions: partitions.clone(),
+        customers: customers.clone(),
         networks: networks.clone(),
         seconds: *seconds,
     };
@@ -188,7 +188,7 @@ fn only_administrator(host: &Host) -> Result<String, Failure> {
 
 fn row(token: &ApiToken) -> [String; 7] {
     let mut rights = if token.read_only { "read-only" } else { "the user's" }.to_owned();
-    for (word, limits) in [("in", &token.partitions), ("from", &token.networks)] {
+    for (word, limits) in [("in", &token.customers), ("from", &token.networks)] {
         if !limits.is_empty() {
             rights.push_str(&format!(" {word} {}", joined(limits, "")));
         }

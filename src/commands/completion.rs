@@ -160,7 +160,7 @@ mod tests {
             ("server show", Kind::Servers),
             ("server stop pbx1", Kind::Servers),
             ("server list --host", Kind::Hosts),
-            ("customer set", Kind::Partitions),
+            ("customer set", Kind::Customers),
             ("--config a.toml server --yes stop --grace 5 --when-idle", Kind::Servers),
             ("tasks --servers", Kind::Servers),
             ("server move pbx1 --to", Kind::Hosts),
@@ -170,7 +170,7 @@ mod tests {
             ("server clone a b --replicate", Kind::ReplicationJobs),
             ("backup job show", Kind::BackupJobs),
             ("tasks wait", Kind::Tasks),
-            ("blocks --customer", Kind::Partitions),
+            ("blocks --customer", Kind::Customers),
         ] {
             assert_eq!(wanted(&program, &words(line), ""), Candidates::Names(kind), "{line}");
         }

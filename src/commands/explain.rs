@@ -40,8 +40,8 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    if let Some(partition) = arguments.within.at(&arguments.host) {
-        return partition.explain(arguments.address, arguments.format);
+    if let Some(customer) = arguments.within.at(&arguments.host) {
+        return customer.explain(arguments.address, arguments.format);
     }
     let explained = match arguments.at {
         Some(at) if !arguments.host.is_remote() => explain_past(arguments, at)?,
@@ -76,7 +76,7 @@ fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation
 /// packets.
 fn text(explained: &Explanation) -> Vec<String> {
     let mut lines = vec![explained.sentence.clone()];
-    lines.extend(explained.partitions.iter().map(|own| own.sentence.clone()));
+    lines.extend(explained.customers.iter().map(|own| own.sentence.clone()));
     lines.push(String::new());
     lines.push(format!("Decided by: {}", explained.step));
     lines.extend(explained.passed.iter().map(|passed| format!("  not {}: {}", passed.step, passed.reason)));

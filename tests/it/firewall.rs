@@ -12,7 +12,7 @@ mod feeds;
 mod flows;
 mod frames;
 mod guests;
-mod partitions;
+mod customers;
 mod scopes;
 mod short_lived;
 mod world;
@@ -293,7 +293,7 @@ fn a_confirmed_block_replaces_the_provisional_one() {
 /// A desired state that uses every kind of entry, for the tests that disturb the kernel's copy.
 fn everything() -> Desired {
     Desired {
-        partitions: Vec::new(),
+        customers: Vec::new(),
         spared: BTreeSet::new(),
         blocked: until(&["10.77.0.2", "fd77::2"], NOW.after(HOUR)),
         soft_blocked: until(&["10.77.0.3"], NOW.after(HOUR)),

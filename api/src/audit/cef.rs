@@ -45,7 +45,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
         ("cs1", Some("actorKind"), Some(actor.kind.name())),
         ("cs2", Some("actorName"), Some(&actor.name)),
         ("cs3", Some("tokenName"), actor.token_name.as_deref()),
-        ("cs4", Some("partitions"), Some(&record.partitions.join(" "))),
+        ("cs4", Some("partitions"), Some(&record.customers.join(" "))),
         ("cs5", Some("targets"), Some(&target_names(record))),
         ("cs6", Some("changes"), Some(&changes_text(record))),
         ("msg", None, Some(&record.sentence.chars().take(MAX_MESSAGE).collect::<String>())),

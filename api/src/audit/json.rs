@@ -21,7 +21,7 @@ pub(crate) fn shown(record: &Record, sealed: LogIndex) -> AuditRecord {
         method: request.map(|request| request.method.clone()),
         path: request.map(|request| request.path.clone()),
         user_agent: request.map(|request| request.user_agent.clone()),
-        partitions: record.partitions.clone(),
+        customers: record.customers.clone(),
         targets: targets(record),
         changes: changes(record),
         result: match record.result {

@@ -42,7 +42,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
         "actor_kind": actor.kind.name(),
         "token_id": actor.token_id,
         "token_name": actor.token_name,
-        "partitions": record.partitions,
+        "partitions": record.customers,
         "targets": (class != API_ACTIVITY).then(|| targets(record)),
         "changes": changes(record),
         "sealed": record.seq <= sealed,

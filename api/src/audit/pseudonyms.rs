@@ -46,7 +46,7 @@ impl Pseudonyms {
             actor: Who { kind, user_id, name, email, token_id, token_name },
             source: record.source.map(hide),
             request: record.request.map(request),
-            partitions: record.partitions.into_iter().map(hide).collect(),
+            customers: record.customers.into_iter().map(hide).collect(),
             targets: record.targets.into_iter().map(target).collect(),
             changes: record.changes.into_iter().map(|change| self.change(change)).collect(),
             ..record

@@ -28,7 +28,7 @@ pub(super) fn row(record: &Record, sealed: LogIndex) -> String {
         request.as_ref().map(|request| request.method.as_str()),
         request.as_ref().map(|request| request.path.as_str()),
         request.as_ref().map(|request| request.user_agent.as_str()),
-        Some(&record.partitions.join(" ")),
+        Some(&record.customers.join(" ")),
         Some(&target_names(record)),
         Some(&changes_text(record)),
         Some(&record.sentence),

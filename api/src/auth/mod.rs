@@ -182,7 +182,7 @@ impl Auth {
         &self,
         kind: CredentialKind,
         name: &str,
-        partitions: &[String],
+        customers: &[String],
         arrival: SignInOrigin,
     ) -> Result<OpenedSession, NoRandomness> {
         let (SignInOrigin { address, host, at }, now) = (arrival, Instant::now());
@@ -190,7 +190,7 @@ impl Auth {
         let key = SessionKey::of(&secret);
         let session =
             LoginSession::new(kind, SignedIn { session: key.id, host, address, at, by: actor(name) }, now);
-        lock(&self.sessions).open(session.clone(), partitions, now);
+        lock(&self.sessions).open(session.clone(), customers, now);
         Ok(OpenedSession { cookie: self.cookie.set(&secret), key, session })
     }
 

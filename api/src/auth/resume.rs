@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{CredentialKind, HostRole};
 use log_format::ids::{CredentialId, HostId};
-use projections::decide::customer_partitions;
+use projections::decide::rate_limited_customers;
 use projections::read::ReadModels;
 
 use super::LoginSession;
@@ -55,9 +55,9 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
         let user = views.sessions.user_of(id);
         let kind = user.map_or(CredentialKind::Session, |_| CredentialKind::UserSession);
         let user = user.and_then(|user| views.accounts.user(user));
-        let partitions = user.map(|user| customer_partitions(&user.profile.partitions)).unwrap_or_default();
+        let customers = user.map(|user| rate_limited_customers(&user.profile.customers)).unwrap_or_default();
         let logged = LoginSession::of_log(kind, began.clone(), used_at, clock, now);
-        app.auth.sessions().resume(logged, partitions, this, now);
+        app.auth.sessions().resume(logged, customers, this, now);
     }
 }
 

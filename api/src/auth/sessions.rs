@@ -77,14 +77,14 @@ pub(crate) struct LoginSession {
     /// The address from which it was used last.
     source: Option<IpAddr>,
     /// The customer's partition for which it counts; `None`: it is the provider's.
-    partition: Option<String>,
+    customer: Option<String>,
 }
 
 impl LoginSession {
     /// A session that begins now.
     pub(crate) fn new(kind: CredentialKind, record: SignedIn, now: Instant) -> Self {
         let (expires_at, idle_deadline, reported) = (now + LONGEST, now + LONGEST_IDLE, record.at);
-        Self { kind, record, expires_at, idle_deadline, reported, source: None, partition: None }
+        Self { kind, record, expires_at, idle_deadline, reported, source: None, customer: None }
     }
 
     /// A session of the log, with its last reported use. `clock` is the time of day at `now`.
@@ -97,7 +97,7 @@ impl LoginSession {
     ) -> Self {
         let expires_at = now + LONGEST.saturating_sub(clock.since(record.at));
         let idle_deadline = now + LONGEST_IDLE.saturating_sub(clock.since(used_at));
-        Self { kind, record, expires_at, idle_deadline, reported: used_at, source: None, partition: None }
+        Self { kind, record, expires_at, idle_deadline, reported: used_at, source: None, customer: None }
     }
 
     /// How long it lasts from `now` on if it is used.
@@ -123,10 +123,10 @@ pub(crate) struct Sessions {
 impl Sessions {
     /// Adds a session of this host, which counts for the least busy of a customer's `partitions`.
     /// Another session of this host ends if there are too many.
-    pub(crate) fn open(&mut self, mut session: LoginSession, partitions: &[String], now: Instant) {
+    pub(crate) fn open(&mut self, mut session: LoginSession, customers: &[String], now: Instant) {
         self.by_id.retain(|_, session| session.is_live(now));
         let counts = self.counts(session.record.host);
-        session.partition = partitions.iter().min_by_key(|name| counts.get(&Some(name.as_str()))).cloned();
+        session.customer = customers.iter().min_by_key(|name| counts.get(&Some(name.as_str()))).cloned();
         if let Some(displaced) = self.displaced_by(&session) {
             self.close(|id| id == displaced);
         }
@@ -134,7 +134,7 @@ impl Sessions {
     }
 
     /// Takes over what the log says of an open session, unless it has ended here.
-    pub(crate) fn resume(&mut self, logged: LoginSession, partitions: &[String], this: HostId, now: Instant) {
+    pub(crate) fn resume(&mut self, logged: LoginSession, customers: &[String], this: HostId, now: Instant) {
         let id = logged.record.session;
         if let Some(known) = self.by_id.get_mut(&id) {
             if known.reported < logged.reported {
@@ -146,7 +146,7 @@ impl Sessions {
             return;
         }
         if logged.record.host == this {
-            self.open(logged, partitions, now);
+            self.open(logged, customers, now);
         } else {
             let others = self.by_id.values().filter(|session| session.record.host != this);
             let unused =
@@ -166,7 +166,7 @@ impl Sessions {
     fn counts(&self, host: HostId) -> BTreeMap<Option<&str>, usize> {
         let mut counts = BTreeMap::new();
         for session in self.opened_by(host) {
-            *counts.entry(session.partition.as_deref()).or_default() += 1;
+            *counts.entry(session.customer.as_deref()).or_default() += 1;
         }
         counts
     }
@@ -181,16 +181,16 @@ impl Sessions {
         if MOST_OF_USER <= of_user.clone().count() {
             return of_user.min_by_key(|other| other.idle_deadline).map(|other| other.record.session);
         }
-        let is_customer = new.partition.is_some();
-        let rivals = own.filter(|other| other.partition.is_some() == is_customer);
+        let is_customer = new.customer.is_some();
+        let rivals = own.filter(|other| other.customer.is_some() == is_customer);
         let most = if is_customer { MOST_OF_CUSTOMERS } else { MOST_OF_PROVIDER };
         if rivals.clone().count() < most {
             return None;
         }
         let mut counts = self.counts(new.record.host);
-        *counts.entry(new.partition.as_deref()).or_default() += 1;
+        *counts.entry(new.customer.as_deref()).or_default() += 1;
         let displaced = rivals
-            .max_by_key(|other| (counts.get(&other.partition.as_deref()).copied(), Reverse(other.idle_deadline)));
+            .max_by_key(|other| (counts.get(&other.customer.as_deref()).copied(), Reverse(other.idle_deadline)));
         displaced.map(|other| other.record.session)
     }
 

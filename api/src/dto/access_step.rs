@@ -12,17 +12,17 @@ fn step(question: AccessQuestion<'_>, finding: AccessFinding) -> AccessStep {
     let (step, code) = match finding {
         AccessFinding::UserActive => (AccessCondition::Status, AccessCode::UserActive),
         AccessFinding::UserSuspended => (AccessCondition::Status, AccessCode::UserSuspended),
-        AccessFinding::PartitionSuspended => (AccessCondition::Status, AccessCode::PartitionSuspended),
+        AccessFinding::CustomerSuspended => (AccessCondition::Status, AccessCode::CustomerSuspended),
         AccessFinding::SecondFactorMissing => (AccessCondition::Status, AccessCode::SecondFactorMissing),
-        AccessFinding::OnlyInSystem => (AccessCondition::Partition, AccessCode::OnlyInSystem),
-        AccessFinding::InPartition => (AccessCondition::Partition, AccessCode::InPartition),
-        AccessFinding::NotInPartition => (AccessCondition::Partition, AccessCode::NotInPartition),
+        AccessFinding::OnlyInSystem => (AccessCondition::Customer, AccessCode::OnlyInSystem),
+        AccessFinding::InCustomer => (AccessCondition::Customer, AccessCode::InCustomer),
+        AccessFinding::NotInCustomer => (AccessCondition::Customer, AccessCode::NotInCustomer),
         AccessFinding::RoleHas => (AccessCondition::Role, AccessCode::RoleHas),
         AccessFinding::RoleLacks => (AccessCondition::Role, AccessCode::RoleLacks),
         AccessFinding::TokenExpired => (AccessCondition::Token, AccessCode::TokenExpired),
         AccessFinding::TokenReadOnly => (AccessCondition::Token, AccessCode::TokenReadOnly),
-        AccessFinding::TokenForOtherPartitions => {
-            (AccessCondition::Token, AccessCode::TokenForOtherPartitions)
+        AccessFinding::TokenForOtherCustomers => {
+            (AccessCondition::Token, AccessCode::TokenForOtherCustomers)
         }
         AccessFinding::TokenAllows => (AccessCondition::Token, AccessCode::TokenAllows),
         AccessFinding::TokenNetwork(_) => (AccessCondition::Token, AccessCode::TokenNetwork),
@@ -31,7 +31,7 @@ fn step(question: AccessQuestion<'_>, finding: AccessFinding) -> AccessStep {
         user: question.user.profile.email.clone(),
         role: question.user.profile.role.clone(),
         action: question.privilege.name().to_owned(),
-        partition: question.partition.to_owned(),
+        customer: question.customer.to_owned(),
         token: question.token.map(|token| token.id.to_string()),
         network: if let AccessFinding::TokenNetwork(network) = finding {
             Some(network.to_string())

@@ -20,7 +20,7 @@ pub(crate) fn for_reader(
 ) -> ClusterAlert {
     let event::AlertSubject { kind, id, name } = &alert.subject;
     let own = alert.servers.first().filter(|_| *kind == SubjectKind::Server);
-    let servers = alert.servers.iter().filter(|server| sees(&server.partition));
+    let servers = alert.servers.iter().filter(|server| sees(&server.customer));
     ClusterAlert {
         headline: escape_for_display(&headline(alert, &[])),
         affected: Vec::new(),
@@ -33,7 +33,7 @@ pub(crate) fn for_reader(
             id: escape_for_display(id),
             name: escape_for_display(name),
         },
-        partition: own.map(|server| server.partition.clone()),
+        customer: own.map(|server| server.customer.clone()),
         host,
         servers: servers.map(|server| ServerName::new(server.id, &server.name)).collect(),
         since: (alert.since != Timestamp::ZERO).then(|| alert.since.into()),
@@ -55,11 +55,11 @@ const fn providers_privilege(alert: &event::Alert) -> Option<Privilege> {
 
 impl ComputeView<'_> {
     /// Whether a caller sees the servers of a partition, in an alert with this end.
-    fn sees_servers_of(self, partition: &str, ended_at: Option<Timestamp>, rights: &Rights) -> bool {
+    fn sees_servers_of(self, customer: &str, ended_at: Option<Timestamp>, rights: &Rights) -> bool {
         // What is older than a partition belongs to a removed one of the same name.
         let is_own = || {
-            rights.reaches(partition)
-                && ended_at.is_none_or(|end| self.views.accounts.partition_since(partition) <= end)
+            rights.reaches(customer)
+                && ended_at.is_none_or(|end| self.views.accounts.customer_since(customer) <= end)
         };
         rights.has(Privilege::ServerRead) && (rights.reaches_all() || is_own())
     }
@@ -73,7 +73,7 @@ impl ComputeView<'_> {
         rights: &Rights,
     ) -> bool {
         let is_concerned =
-            || alert.servers.iter().any(|own| self.sees_servers_of(&own.partition, ended_at, rights));
+            || alert.servers.iter().any(|own| self.sees_servers_of(&own.customer, ended_at, rights));
         match providers_privilege(alert) {
             Some(privilege) => {
                 rights.has(privilege) || (alert.severity == Severity::Critical && is_concerned())
@@ -91,10 +91,10 @@ impl ComputeView<'_> {
         rights: &Rights,
         is_asked: impl Fn(ServerId) -> bool,
     ) -> ClusterAlert {
-        let sees = |partition: &str| self.sees_servers_of(partition, ended_at, rights);
+        let sees = |customer: &str| self.sees_servers_of(customer, ended_at, rights);
         let until = self.views.mail.alerts.silenced_until(&alert.id, self.now).filter(|_| ended_at.is_none());
         let mut listed = alert.clone();
-        listed.servers.retain(|own| is_asked(own.id) && sees(&own.partition));
+        listed.servers.retain(|own| is_asked(own.id) && sees(&own.customer));
         let rows = affected(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
         // With all its servers: its text has details only for a reader who sees each of them.
@@ -120,8 +120,8 @@ impl ComputeView<'_> {
     fn affected_server(self, row: &Affected<'_>) -> AffectedServer {
         AffectedServer {
             server: ServerName::new(row.server.id, &row.server.name),
-            partition: row.server.partition.clone(),
-            partition_display_name: self.display_name(&row.server.partition),
+            customer: row.server.customer.clone(),
+            customer_display_name: self.display_name(&row.server.customer),
             fate: row.outcome.map(|outcome| outcome.name().into()),
             to: row.outcome.and_then(FailoverOutcome::target).map(|host| self.host(host)),
             point_age_seconds: row.point_age.map(|age| age.as_secs()),

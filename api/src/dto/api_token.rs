@@ -21,7 +21,7 @@ pub(crate) fn restrictions(posted: &PostApiToken, now: Timestamp) -> Result<Toke
     }
     Ok(TokenRestrictions {
         is_read_only: posted.read_only,
-        partitions: posted.partitions.iter().map(|name| short_name(name)).collect(),
+        customers: posted.customers.iter().map(|name| short_name(name)).collect(),
         networks: posted
             .networks
             .iter()
@@ -32,13 +32,13 @@ pub(crate) fn restrictions(posted: &PostApiToken, now: Timestamp) -> Result<Toke
 }
 
 pub(crate) fn token(token: &ApiToken, owner: &User) -> access::ApiToken {
-    let TokenRestrictions { is_read_only, partitions, networks, until } = &token.restrictions;
+    let TokenRestrictions { is_read_only, customers, networks, until } = &token.restrictions;
     access::ApiToken {
         id: token.id.to_string(),
         name: token.name.clone(),
         user: owner.profile.email.clone(),
         read_only: *is_read_only,
-        partitions: partitions.clone(),
+        customers: customers.clone(),
         networks: networks.iter().map(ToString::to_string).collect(),
         created_at: token.created_at.into(),
         expires_at: until.map(Into::into),

@@ -34,7 +34,7 @@ pub use projections::read::escape_for_display;
 pub(crate) use projections::read::{has_left, hosts_for_servers, site_of};
 
 pub(crate) use self::customer::{
-    forgotten_line, partition_address, partition_block, partition_countries, partition_list_entry,
+    forgotten_line, customer_address, customer_block, customer_countries, customer_list_entry,
 };
 
 pub(crate) use self::health::{ServerRow, health_of_rows};

@@ -96,7 +96,7 @@ pub(crate) fn explanation(
         system_name: EndpointLabel::new(explanation.system).name,
         standing: known_source_rows.map(|row| known_sources(row, &views.endpoints)).collect(),
         standing_total: explanation.known_sources.len(),
-        partitions: Vec::new(),
+        customers: Vec::new(),
         behind: None,
     }
 }

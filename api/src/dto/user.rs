@@ -9,9 +9,9 @@ use crate::error::ApiError;
 
 /// The names of other people's partitions are left out.
 pub(crate) fn user(user: &User, rights: &Rights, accounts: &Accounts, now: Timestamp) -> access::User {
-    let Profile { email, status, role, mut partitions, first_name, last_name, phone, fax } =
+    let Profile { email, status, role, mut customers, first_name, last_name, phone, fax } =
         user.profile.clone();
-    partitions.retain(|name| rights.reaches(name) || rights.user == Some(user.id));
+    customers.retain(|name| rights.reaches(name) || rights.user == Some(user.id));
     access::User {
         id: user.id.to_string(),
         name: user.person().name,
@@ -21,7 +21,7 @@ pub(crate) fn user(user: &User, rights: &Rights, accounts: &Accounts, now: Times
             UserStatus::Suspended => access::UserStatus::Suspended,
         },
         role,
-        partitions,
+        customers,
         first_name,
         last_name,
         phone,
@@ -53,7 +53,7 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
             )
         })?,
         role: form.role.as_deref().map_or(old.role, plain_name),
-        partitions: form.partitions.as_ref().map_or(old.partitions, |names| {
+        customers: form.customers.as_ref().map_or(old.customers, |names| {
             names.iter().map(|name| projections::decide::short_name(name)).collect()
         }),
         first_name: text(&form.first_name, old.first_name),
@@ -70,9 +70,9 @@ pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestam
         name: name.to_owned(),
         user: own.map(|own| user(own, rights, accounts, now)),
         privileges: Privilege::ALL.into_iter().filter(|one| rights.has(*one)).map(Into::into).collect(),
-        partitions: accounts.partitions().filter(|name| rights.reaches(name)).map(str::to_owned).collect(),
-        partition_privileges: in_own.map(Into::into).collect(),
-        all_partitions: rights.reaches_all(),
+        customers: accounts.customers().filter(|name| rights.reaches(name)).map(str::to_owned).collect(),
+        customer_privileges: in_own.map(Into::into).collect(),
+        all_customers: rights.reaches_all(),
         must_set_up_second_factor: rights.lacks_second_factor,
         recovery_codes_left: own
             .and_then(|own| own.totp.as_ref())

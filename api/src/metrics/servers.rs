@@ -114,14 +114,14 @@ pub(super) fn exposition(app: &App) -> String {
     let shown = ComputeView { health: &health, ..ComputeView::new(&views, now) };
     let age = |taken_at: Timestamp| now.since(taken_at).as_secs();
     let own = Vec::from_iter(views.compute.servers().filter(|server| server.place.host == this).map(|server| {
-        let [name, partition] = [&server.profile.name, &server.profile.partition].map(|label| escaped(label));
+        let [name, customer] = [&server.profile.name, &server.profile.customer].map(|label| escaped(label));
         let copy = shown.recovery_status(server).filter(|copy| copy.age_seconds.is_some());
         let month = views.compute.usage().month_at(now);
-        let down = views.compute.downtime(month, (&server.profile.partition, server.id), now);
+        let down = views.compute.downtime(month, (&server.profile.customer, server.id), now);
         let all = views.compute.usage().part_in(month, server.created_at, now);
         ServerMetrics {
             month: (down, all.saturating_sub(down.unplanned + down.planned + down.stopped + down.unknown)),
-            labels: format!(r#"server="{name}",partition="{partition}""#),
+            labels: format!(r#"server="{name}",partition="{customer}""#),
             state: shown.true_state(server),
             is_wanted: server.is_on,
             memory_limit: server.profile.memory_bytes,

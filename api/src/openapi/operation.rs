@@ -89,7 +89,7 @@ impl OperationDocs {
         };
         implied.extend((!route.method.is_safe() && takes_a_session(route)).then_some("CsrfToken"));
         implied.extend((route.audit == Audit::Event).then_some("IdempotencyKey"));
-        implied.extend(route.is_by_partition.then_some("OnlyPartition"));
+        implied.extend(route.is_by_customer.then_some("OnlyPartition"));
         implied.extend(route.can_wait.then_some("Wait"));
         implied.extend(route.is_paged.then_some("AsOf"));
         implied.extend(route.names_harm.then_some("ConfirmHarm"));

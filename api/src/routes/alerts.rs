@@ -25,7 +25,7 @@ use crate::error::ApiError;
 use crate::ports::BackgroundTaskView;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/alerts", |call| Box::pin(list(call))).paged().needs(SignedIn).by_partition(),
+    Route::get("/alerts", |call| Box::pin(list(call))).paged().needs(SignedIn).by_customer(),
     Route::put("/alerts/{alert}/silence", |call| Box::pin(silence(call))).may(Privilege::HostOperate),
     Route::delete("/alerts/{alert}/silence", |call| Box::pin(set_silence(call, 0)))
         .may(Privilege::HostOperate),

@@ -65,7 +65,7 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             user.profile.email.contains(&part) || token.name.to_lowercase().contains(&part)
         });
         found.retain(|(token, user)| {
-            rights.token == Some(token.id) || rights.covers(&user.profile.partitions)
+            rights.token == Some(token.id) || rights.covers(&user.profile.customers)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
         let list = call.pages.page((views, now), (found, page), |(token, _)| token.id.to_string());

@@ -18,13 +18,13 @@ use crate::error::ApiError;
 const ROWS_AT_ONCE: usize = 512;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/attacks", |call| Box::pin(list(call))).may_in_own(Privilege::SipRead).by_partition(),
+    Route::get("/attacks", |call| Box::pin(list(call))).may_in_own(Privilege::SipRead).by_customer(),
     Route::get("/attacks/sources", |call| Box::pin(sources(call)))
         .may_in_own(Privilege::SipRead)
-        .by_partition(),
+        .by_customer(),
     Route::get("/attacks/export", |call| Box::pin(export(call)))
         .may_in_own(Privilege::SipRead)
-        .by_partition(),
+        .by_customer(),
 ];
 
 #[derive(Deserialize)]

@@ -109,7 +109,7 @@ impl Call {
     pub(super) fn stream_slot(&self) -> Result<StreamSlot, ApiError> {
         let (credential, rights) = (self.caller()?.verified_credential.credential, self.rights()?);
         let owner = match rights.user {
-            Some(user) => StreamOwner::User(user, rights.customer_partitions()),
+            Some(user) => StreamOwner::User(user, rights.rate_limited_customers()),
             None if credential.kind == CredentialKind::LocalToken => StreamOwner::CommandLine,
             None => StreamOwner::OneTimeSession(credential.id),
         };
@@ -124,7 +124,7 @@ impl Call {
     pub(super) fn charge_audit_record(&self) -> Result<(), ApiError> {
         let rights = self.rights()?;
         let rate_limited = rights.user.filter(|_| !rights.has(Privilege::SipBlock));
-        if rate_limited.is_none_or(|user| self.app.take(LimitedAction::Record, user, &rights.customer_partitions())) {
+        if rate_limited.is_none_or(|user| self.app.take(LimitedAction::Record, user, &rights.rate_limited_customers())) {
             return Ok(());
         }
         let advice = "too many changes and exports of this user or customer; send one a second";
@@ -195,9 +195,9 @@ impl Call {
             self.is_confirmed =
                 typed.parse().map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
         }
-        if let Some(typed) = route.is_by_partition.then(|| self.take_parameter("partition")).flatten() {
+        if let Some(typed) = route.is_by_customer.then(|| self.take_parameter("partition")).flatten() {
             let name = projections::decide::short_name(&typed);
-            let exists = self.app.ports.reads.views().accounts.has_partition(&name);
+            let exists = self.app.ports.reads.views().accounts.has_customer(&name);
             let rights = self.rights()?.within(&name).filter(|_| exists);
             let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
             self.caller = self.caller.take().map(|caller| Principal { rights, ..caller });

@@ -24,7 +24,7 @@ pub(super) mod new_customer;
 mod options;
 pub(super) mod outages;
 pub(super) mod overview;
-pub(super) mod partition_protection;
+pub(super) mod customer_protection;
 pub(super) mod phones;
 pub(super) mod ports;
 mod probes;
@@ -97,7 +97,7 @@ fn paginate<T, K: std::hash::Hash>(
 /// Finds a virtual server by id or name, within the partitions that the caller may access.
 pub(super) fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
     let server = ServerId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.server(id));
-    let server = server.filter(|server| rights.reaches(&server.profile.partition));
+    let server = server.filter(|server| rights.reaches(&server.profile.customer));
     Ok(server.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
 }
 
@@ -114,7 +114,7 @@ fn find_by_prefix<T: Ord + ToString>(
 }
 
 fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<RecoveryPointId, ApiError> {
-    let own = views.compute.points().filter(|point| rights.reaches(&point.profile.partition));
+    let own = views.compute.points().filter(|point| rights.reaches(&point.profile.customer));
     find_by_prefix("recovery point", own.map(|point| point.id), typed)
 }
 
@@ -154,7 +154,7 @@ fn is_name(text: &str) -> bool {
 }
 
 /// Refuses a caller who does not reach every partition, before anything outside the log is asked.
-fn require_all_partitions(rights: &Rights) -> Result<(), Refused> {
+fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
     rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
 }

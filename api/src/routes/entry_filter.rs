@@ -26,7 +26,7 @@ pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
     if is_customer && source.iter().chain(&host).chain(&command).next().is_some() {
         return Err(ApiError::new(Code::Forbidden, "a customer chooses entries by kind, or by of"));
     }
-    let own = || match rights.customer_partitions().as_slice() {
+    let own = || match rights.rate_limited_customers().as_slice() {
         [only] => Some(WantedSubject::Customer(only.clone())),
         _ => None,
     };
@@ -84,10 +84,10 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
     match kind {
         "server" => {
             let server = ServerId::parse(name).map_or_else(|| compute.named(name), |id| compute.server(id));
-            server.filter(|server| rights.reaches(&server.profile.partition)).map(|server| WantedSubject::Server(server.id))
+            server.filter(|server| rights.reaches(&server.profile.customer)).map(|server| WantedSubject::Server(server.id))
         }
         "customer" => Some(short_name(name))
-            .filter(|name| views.accounts.has_partition(name) && rights.reaches(name))
+            .filter(|name| views.accounts.has_customer(name) && rights.reaches(name))
             .map(WantedSubject::Customer),
         _ if !rights.reaches(SYSTEM) => None,
         "address" => read_network(name).map(WantedSubject::Address),

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use api_types::protection::Explanation;
 use log_format::event::Privilege;
 use projections::read::LocalFacts;
-use projections::read::PartitionView;
+use projections::read::CustomerView;
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -15,7 +15,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use crate::app::App;
 use crate::dto::block::BlockContext;
-use crate::dto::compute::partition_address;
+use crate::dto::compute::customer_address;
 use crate::dto::explanation::{FeedListings, explanation};
 use crate::error::ApiError;
 use crate::offline;
@@ -24,7 +24,7 @@ pub(super) const ROUTES: &[Route] =
     &[Route::get("/ip/{address}", |call| Box::pin(show(call))).may(Privilege::SipRead)];
 
 /// The most partitions whose own ruling an explanation shows.
-const MAX_PARTITIONS_SHOWN: usize = 16;
+const MAX_CUSTOMERS_SHOWN: usize = 16;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -46,17 +46,17 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (here, rights) = (local_facts(&call.app, address), call.rights()?);
     let explained = context.view(|views| {
         let settings = views.settings.current();
-        let deciding = views.partitions_deciding(address, now).filter(|name| rights.reaches(name));
-        let ruled = deciding.take(MAX_PARTITIONS_SHOWN).map(|name| {
-            let own = PartitionView::new(views, name, now);
+        let deciding = views.customers_deciding(address, now).filter(|name| rights.reaches(name));
+        let ruled = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
+            let own = CustomerView::new(views, name, now);
             let ruling = own.ruling(address, &here);
-            partition_address(name, &ruling, here.country, own.offices().contains(&ruling.address))
+            customer_address(name, &ruling, here.country, own.offices().contains(&ruling.address))
         });
-        let partitions = ruled.collect();
+        let customers = ruled.collect();
         let around = BlockContext { threshold: settings.block_threshold, view: &cluster };
         let found = views.explain_with((address, port), here, now);
         let explained = (&found, spared, FeedListings::By(named));
-        Explanation { partitions, behind: context.behind(), ..explanation(explained, views, around) }
+        Explanation { customers, behind: context.behind(), ..explanation(explained, views, around) }
     });
     context.json(&explained)
 }

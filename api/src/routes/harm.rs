@@ -82,11 +82,11 @@ pub(super) fn of_dropping_at(
 }
 
 /// What a customer's suspension would do to the phones of his servers.
-pub(super) fn of_suspension(views: &ReadModels, partition: &str, now: Timestamp) -> Option<String> {
+pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) -> Option<String> {
     let servers: BTreeMap<IpAddr, &Server> = views
         .compute
         .servers_with_address()
-        .filter(|(_, server)| server.is_on && server.profile.partition == partition)
+        .filter(|(_, server)| server.is_on && server.profile.customer == customer)
         .collect();
     let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
     for pair in views.known_sources.pairs(now).filter(|pair| 0 < pair.accounts) {
@@ -175,7 +175,7 @@ pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp)
 /// which there are, so it names the limits.
 pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) -> Option<String> {
     let CallRetention { message_days, summary_days } =
-        views.compute.call_retention(wanted.partition.as_deref());
+        views.compute.call_retention(wanted.customer.as_deref());
     let older = |what: &str, days: u16| match days {
         0 => format!("all {what}"),
         1 => format!("the {what} that are older than 1 day"),
@@ -191,10 +191,10 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
         lost.push(older("SIP messages", days));
     }
     let is_smaller = wanted.size_bytes.is_some_and(|bytes| bytes < views.compute.call_store_bytes());
-    if is_smaller && wanted.partition.is_none() && 0 < summary_days {
+    if is_smaller && wanted.customer.is_none() && 0 < summary_days {
         lost.push("the oldest calls that exceed the new size".to_owned());
     }
-    let whose = wanted.partition.as_deref().unwrap_or("every customer");
+    let whose = wanted.customer.as_deref().unwrap_or("every customer");
     (!lost.is_empty()).then(|| format!("erase {}, for {whose}", lost.join(" and ")))
 }
 

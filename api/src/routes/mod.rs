@@ -36,7 +36,7 @@ mod merging;
 mod notifications;
 mod openapi;
 mod outbox;
-mod partitions;
+mod customers;
 mod partners;
 mod past;
 mod preview;
@@ -85,10 +85,10 @@ const RESOURCES: [&[Route]; 75] = [
     me::ROUTES,
     users::ROUTES,
     roles::ROUTES,
-    partitions::ROUTES,
+    customers::ROUTES,
     compute::new_customer::ROUTES,
     compute::customers::ROUTES,
-    compute::partition_protection::ROUTES,
+    compute::customer_protection::ROUTES,
     compute::usage::ROUTES,
     api_tokens::ROUTES,
     audit::ROUTES,

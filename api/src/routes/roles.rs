@@ -36,12 +36,12 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
     for user in accounts.users().filter(|user| rights.sees(user)) {
         *holders.entry(&user.profile.role).or_default() += 1;
     }
-    let shown = |Role { name, partition, privileges, needs_second_factor }| access::Role {
+    let shown = |Role { name, customer, privileges, needs_second_factor }| access::Role {
         built_in: is_built_in(&name),
         global: GLOBAL_ROLES.contains(&name.as_str()),
         users: holders.get(&name).copied().unwrap_or_default(),
         name,
-        partition,
+        customer,
         privileges: privileges.into_iter().map(access::Privilege).collect(),
         needs_second_factor,
     };
@@ -67,10 +67,10 @@ fn names(privileges: Vec<access::Privilege>) -> Vec<String> {
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostRole { name, partition, privileges, needs_second_factor } = call.json().await?;
-    let (name, partition) = (plain_name(&name), plain_name(partition.as_deref().unwrap_or(SYSTEM)));
+    let PostRole { name, customer, privileges, needs_second_factor } = call.json().await?;
+    let (name, customer) = (plain_name(&name), plain_name(customer.as_deref().unwrap_or(SYSTEM)));
     let defined = RoleDefined {
-        role: Role { name, partition, privileges: names(privileges), needs_second_factor },
+        role: Role { name, customer, privileges: names(privileges), needs_second_factor },
         before: None,
     };
     respond::written(StatusCode::CREATED, call.submit(CommandBody::account(defined)).await?)
@@ -115,14 +115,14 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
             format!("'{}' is not a privilege; use one of {known}", action.escape_debug()),
         )
     })?;
-    let partition = plain_name(target.as_deref().unwrap_or(SYSTEM));
-    if partition != SYSTEM
-        && !(rights.reaches(&partition) && context.view(|views| views.accounts.has_partition(&partition)))
+    let customer = plain_name(target.as_deref().unwrap_or(SYSTEM));
+    if customer != SYSTEM
+        && !(rights.reaches(&customer) && context.view(|views| views.accounts.has_customer(&customer)))
     {
-        return Err(Refused::NotFound("customer", partition).into());
+        return Err(Refused::NotFound("customer", customer).into());
     }
     let token = token.map(|id| call.find_token(&id, Some(&user))).transpose()?.map(|(token, _)| token);
-    let question = AccessQuestion { user: &user, token: token.as_ref(), privilege, partition: &partition };
+    let question = AccessQuestion { user: &user, token: token.as_ref(), privilege, customer: &customer };
     let findings = context.view(|views| views.accounts.explain(question, now));
     context.json(&explained(question, &findings))
 }

@@ -39,7 +39,7 @@ pub(crate) struct Route {
     pub(crate) audit: Audit,
     pub(crate) handler: Handler,
     /// Whether `?partition=` narrows the answer to what that partition sees.
-    pub(crate) is_by_partition: bool,
+    pub(crate) is_by_customer: bool,
     /// Whether `?wait=` holds the answer back until the work is done.
     pub(crate) can_wait: bool,
     /// Whether `?as_of=` keeps the order of an earlier page.
@@ -81,7 +81,7 @@ impl Route {
             permission: Permission::UseHostShell,
             audit,
             handler,
-            is_by_partition: false,
+            is_by_customer: false,
             merges: false,
             names_harm: false,
             can_wait: false,
@@ -98,8 +98,8 @@ impl Route {
         self.needs(Permission::HasInOwn(privilege))
     }
 
-    pub(super) const fn by_partition(mut self) -> Self {
-        self.is_by_partition = true;
+    pub(super) const fn by_customer(mut self) -> Self {
+        self.is_by_customer = true;
         self
     }
 

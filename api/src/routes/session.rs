@@ -8,7 +8,7 @@ use http::header::{HeaderValue, SET_COOKIE};
 use log_format::event::{
     CallerIdentified, Credential, CredentialKind, RequestNoted, SessionEnd, Text, UserSignedIn,
 };
-use projections::decide::{CommandBody, Refused, User, customer_partitions};
+use projections::decide::{CommandBody, Refused, User, rate_limited_customers};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -73,9 +73,9 @@ async fn as_user(
     // The leader limits wrong codes.
     credentials::reset_back_off(app, &user, arrival.address, Some(&account));
     let factor = credentials::check_factor(app, &user, code).await?;
-    let partitions = customer_partitions(&user.profile.partitions);
+    let customers = rate_limited_customers(&user.profile.customers);
     // Opened first: a session that the log has and this host lacks is reported as expired.
-    let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, partitions, arrival)?;
+    let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, customers, arrival)?;
     let signed = UserSignedIn { user: user.person(), began: opened.session.record.clone(), password, factor };
     let reported = credentials::report(app, CommandBody::account(signed)).await;
     reported.inspect_err(|_| app.auth.close(|id| id == opened.session.record.session))?;

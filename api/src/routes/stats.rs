@@ -22,14 +22,14 @@ const HOUR: u64 = 3_600;
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/stats/endpoints", |call| Box::pin(endpoints(call)))
         .may_in_own(Privilege::SipRead)
-        .by_partition(),
+        .by_customer(),
     Route::get("/stats/customers", |call| Box::pin(customers(call)))
         .may_in_own(Privilege::SipRead)
-        .by_partition(),
+        .by_customer(),
     Route::get("/stats/countries", |call| Box::pin(countries(call)))
         .may_in_own(Privilege::SipRead)
-        .by_partition(),
-    Route::get("/stats/rate", |call| Box::pin(rate(call))).may_in_own(Privilege::SipRead).by_partition(),
+        .by_customer(),
+    Route::get("/stats/rate", |call| Box::pin(rate(call))).may_in_own(Privilege::SipRead).by_customer(),
 ];
 
 #[derive(Deserialize)]

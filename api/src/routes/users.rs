@@ -48,7 +48,8 @@ pub(super) async fn present(call: &mut Call) -> Result<ReadContext, ApiError> {
 struct Query {
     #[serde(default)]
     q: String,
-    partition: Option<String>,
+    #[serde(rename = "partition")]
+    customer: Option<String>,
     role: Option<String>,
     page: Option<usize>,
     per: Option<usize>,
@@ -56,15 +57,15 @@ struct Query {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { q, partition, role, page, per } = call.query()?;
+    let Query { q, customer, role, page, per } = call.query()?;
     let (rights, now, page, part) =
         (call.rights()?, context.now(), page::parse(page, per)?, composed(&q.to_lowercase()));
-    let [partition, role] = [partition, role].map(|name| name.as_deref().map(plain_name));
+    let [customer, role] = [customer, role].map(|name| name.as_deref().map(plain_name));
     let fits = |user: &&User| {
         rights.sees(user)
-            && partition
+            && customer
                 .as_ref()
-                .is_none_or(|name| rights.reaches(name) && user.profile.partitions.contains(name))
+                .is_none_or(|name| rights.reaches(name) && user.profile.customers.contains(name))
             && role.as_ref().is_none_or(|name| user.profile.role == *name)
             && (composed(&user.profile.email).contains(&part)
                 || composed(&user.person().name.to_lowercase()).contains(&part))

@@ -76,7 +76,7 @@ impl Health for FakeHealth {
             state: "completed".into(),
             ..CallRecord::default()
         };
-        let calls = query.systems.into_iter().map(|(system, partition)| (system, call(partition))).collect();
+        let calls = query.systems.into_iter().map(|(system, customer)| (system, call(customer))).collect();
         std::future::ready(Some(CallAnswer { calls, ..CallAnswer::default() })).boxed()
     }
 
@@ -102,7 +102,7 @@ struct AlertFixture {
 
 impl AlertFixture {
     async fn start() -> Self {
-        let host = Host::with_partitions().await;
+        let host = Host::with_customers().await;
         set_up(&host).await;
         super::mail::set_up(&host.local()).await;
         let this = host.world.views().compute.named("pbx1").unwrap().place.host;
@@ -240,7 +240,7 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
 
 #[tokio::test]
 async fn calls_require_their_privilege_and_each_reader_is_audited_once() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let auditor = host.user("au@a.net", "auditor", &["bank"]).await;
@@ -276,7 +276,7 @@ async fn calls_require_their_privilege_and_each_reader_is_audited_once() {
 
 #[tokio::test]
 async fn a_servers_output_and_a_command_as_its_check_require_the_right_to_enter_it() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let role = json!({ "name": "editor", "privileges": ["vps.read", "vps.edit"] });
     host.local().post("/api/v1/roles", &role).await.ok();
@@ -295,7 +295,7 @@ async fn a_servers_output_and_a_command_as_its_check_require_the_right_to_enter_
 
 #[tokio::test]
 async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let report = |report| host.world.observe(CommandBody::compute(ComputeCommand::Report(report)));
     let restarts_after = |reports: usize| {

@@ -11,7 +11,7 @@ const TOKENS: &str = "/api/v1/me/tokens";
 
 #[tokio::test]
 async fn ten_tokens_are_active_at_most_and_expired_ones_do_not_count() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "viewer", &[]).await;
     let short = host.token(&ana, json!({ "seconds": 60 })).await;
     for _ in 1..10 {
@@ -31,7 +31,7 @@ async fn ten_tokens_are_active_at_most_and_expired_ones_do_not_count() {
 
 #[tokio::test]
 async fn a_repeated_request_gets_no_second_secret() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "viewer", &[]).await.with("idempotency-key", "1");
     let first = ana.post(TOKENS, &json!({ "name": "a" })).await.ok();
     let again = ana.post(TOKENS, &json!({ "name": "a" })).await;
@@ -44,8 +44,8 @@ async fn a_repeated_request_gets_no_second_secret() {
 }
 
 #[tokio::test]
-async fn a_token_has_no_partition_that_its_owner_has_lost() {
-    let host = Host::with_partitions().await;
+async fn a_token_has_no_customer_that_its_owner_has_lost() {
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "viewer", &["system", "bank"]).await;
     let token = host.token(&ana, json!({ "partitions": ["system"] })).await;
     token.get("/api/v1/blocks").await.ok();
@@ -56,7 +56,7 @@ async fn a_token_has_no_partition_that_its_owner_has_lost() {
 
 #[tokio::test]
 async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_people() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "auditor", &[]).await;
     let token = host.token(&ana, json!({ "networks": ["127.0.0.2"] })).await.with("user-agent", "curl/8.1");
     assert_eq!(token.get("/api/v1/blocks").await.code(), "unauthenticated");
@@ -76,8 +76,8 @@ async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_
 }
 
 #[tokio::test]
-async fn a_token_for_one_partition_rules_no_other_credential_of_its_owner() {
-    let host = Host::with_partitions().await;
+async fn a_token_for_one_customer_rules_no_other_credential_of_its_owner() {
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "administrator", &[]).await;
     host.token(&ana, json!({})).await;
     let narrow = host.token(&ana, json!({ "partitions": ["bank"] })).await;

@@ -48,7 +48,7 @@ async fn a_search_finds_who_unblocked_an_address() {
 }
 
 #[tokio::test]
-async fn a_reader_sees_only_its_partitions_since_they_were_added() {
+async fn a_reader_sees_only_its_customers_since_they_were_added() {
     let host = start();
     let local = host.local();
     for name in ["acme", "zeta"] {
@@ -183,8 +183,8 @@ fn start() -> Host {
 }
 
 /// A client with the token of a new user.
-async fn user(host: &Host, email: &str, role: &str, partitions: &[&str]) -> Client {
-    let user = json!({ "email": email, "role": role, "partitions": partitions, "first_name": "Ada", "last_name": "Lovelace" });
+async fn user(host: &Host, email: &str, role: &str, customers: &[&str]) -> Client {
+    let user = json!({ "email": email, "role": role, "partitions": customers, "first_name": "Ada", "last_name": "Lovelace" });
     let added = host.local().post("/api/v1/users", &user).await;
     assert!(added.status.is_success(), "{}", added.body);
     let made =

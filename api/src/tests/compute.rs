@@ -185,7 +185,7 @@ pub(super) async fn set_up(host: &Host) {
 
 #[tokio::test]
 async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let (provider, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
     let limits = json!({ "disk_bytes": 1_u64 << 36, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
@@ -209,8 +209,8 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
 }
 
 #[tokio::test]
-async fn a_tenant_sees_and_changes_only_the_servers_of_its_partition() {
-    let host = Host::with_partitions().await;
+async fn a_tenant_sees_and_changes_only_the_servers_of_its_customer() {
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     for (list, name) in [("vps", "/name"), ("vps-tasks", "/vps/name"), ("backups", "/vps/name")] {
@@ -233,7 +233,7 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_partition() {
 
 #[tokio::test]
 async fn a_server_shows_its_limit_and_all_cards_and_the_old_members_mean_the_first() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     host.world.submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {
         level: log_format::event::LEVEL,
@@ -274,7 +274,7 @@ async fn a_server_shows_its_limit_and_all_cards_and_the_old_members_mean_the_fir
 
 #[tokio::test]
 async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let job = host.local().get("/api/v1/schedules/nightly").await.ok();
     let rate = &job["last_run"]["rate"];
@@ -290,7 +290,7 @@ async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
 
 #[tokio::test]
 async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_does_not() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let (local, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
     host.token(&tenant, json!({})).await;
@@ -342,7 +342,7 @@ fn a_small_run_that_ends_at_once_has_no_warning() {
 
 #[tokio::test]
 async fn the_start_time_is_that_of_the_first_run() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let late = json!({ "name": "late", "dataset": "vault", "every_minutes": 240, "at": "23:15" });
     host.local().post("/api/v1/schedules", &late).await.ok();
@@ -356,7 +356,7 @@ async fn the_start_time_is_that_of_the_first_run() {
 
 #[tokio::test]
 async fn a_name_finds_the_backups_of_the_living_server_of_that_name() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let successor = host.local().get("/api/v1/vps/bank1").await.ok()["id"].clone();
     for (old, new) in [("pbx1", "old"), ("bank1", "pbx1")] {
@@ -368,7 +368,7 @@ async fn a_name_finds_the_backups_of_the_living_server_of_that_name() {
 
 #[tokio::test]
 async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let link = host.local().post("/api/v1/links/measure", &json!({ "to": "2", "vps": ["pbx1"] })).await.ok();
     assert_eq!(link["first_copy_seconds"], 12_800, "40 GB at 25 Mbps");
@@ -376,7 +376,7 @@ async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
 
 #[tokio::test]
 async fn the_name_of_a_process_stays_text() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let server = host.local().get("/api/v1/vps/pbx1").await.ok();
     assert_eq!(server["load"]["processes"][0]["name"], "\\u001b[2Jinit");
@@ -384,7 +384,7 @@ async fn the_name_of_a_process_stays_text() {
 
 #[tokio::test]
 async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let mut answer = host.local().get("/api/v1/vps/pbx1").await.ok();
     let read = |answer: &serde_json::Value| serde_json::from_value::<ServerWithUsage>(answer.clone()).unwrap();

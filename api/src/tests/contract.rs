@@ -175,7 +175,7 @@ const READS: [(&str, &str); 86] = [
 
 #[tokio::test]
 async fn answers_have_exactly_the_documented_members() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     super::mail::set_up(&host.local()).await;
     super::compute::set_up(&host).await;
     host.token(&host.user("ana@a.net", "viewer", &[]).await, json!({ "seconds": 60 })).await;

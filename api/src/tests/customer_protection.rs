@@ -21,7 +21,7 @@ const CANARIES: [&str; 8] =
 
 /// A host with servers, and a user of `bank`.
 async fn start() -> (Host, Client) {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     (host, customer)
@@ -39,8 +39,8 @@ async fn post(client: &Client, path: &str, form: Value) -> Value {
     client.post(&format!("{PREFIX}/{path}"), &form).await.ok()
 }
 
-async fn outcome(host: &Host, partition: &str, address: &str) -> Value {
-    host.local().get(&format!("{PREFIX}/partitions/{partition}/ip/{address}")).await.ok()["outcome"].take()
+async fn outcome(host: &Host, customer: &str, address: &str) -> Value {
+    host.local().get(&format!("{PREFIX}/partitions/{customer}/ip/{address}")).await.ok()["outcome"].take()
 }
 
 /// Gives `shop` something of every kind.
@@ -69,11 +69,11 @@ async fn add_neighbour(host: &Host) {
 }
 
 /// Every path that can be read, with the caller's own objects or with the neighbour's.
-fn readable(partition: &str, server: &str, address: &str) -> Vec<String> {
+fn readable(customer: &str, server: &str, address: &str) -> Vec<String> {
     let reads = routes()
         .filter(|route| route.method.is_safe() && !["/openapi.json", "/events"].contains(&route.path));
     let filled = reads.map(|route| {
-        let path = route.path.replace("{partition}", partition).replace("{vps}", server);
+        let path = route.path.replace("{partition}", customer).replace("{vps}", server);
         [PREFIX, &path.replace("{address}", address)].concat()
     });
     filled.flat_map(|path| ["allow", "deny"].map(|list| path.replace("{list}", list))).collect()
@@ -142,7 +142,7 @@ async fn no_route_shows_a_customer_anything_of_a_neighbour() {
 }
 
 #[tokio::test]
-async fn an_unblock_holds_for_one_partition_and_yields_to_the_provider_and_to_new_guesses() {
+async fn an_unblock_holds_for_one_customer_and_yields_to_the_provider_and_to_new_guesses() {
     let (host, customer) = start().await;
     let unblock = json!({ "addresses": [OFFICE] });
     guess(&host, OFFICE, "bank1");
@@ -205,7 +205,7 @@ async fn own_lists_have_bounds_and_ends_and_an_allowed_address_is_not_blocked() 
 }
 
 #[tokio::test]
-async fn a_server_takes_its_copies_to_another_partition_and_leaves_its_attacks() {
+async fn a_server_takes_its_copies_to_another_customer_and_leaves_its_attacks() {
     let (host, customer) = start().await;
     guess(&host, OFFICE, "bank1");
     host.world.advance(Duration::from_secs(1));

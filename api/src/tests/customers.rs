@@ -7,7 +7,7 @@ use super::host::Host;
 use super::people::PASSWORD;
 
 async fn start() -> Host {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     host
 }

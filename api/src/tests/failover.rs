@@ -32,7 +32,7 @@ pub(super) struct FailoverFixture {
 impl FailoverFixture {
     pub(super) async fn start() -> Self {
         let fixture =
-            Self { host: Host::with_partitions().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
+            Self { host: Host::with_customers().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
         for host in [A, B] {
             fixture.report(host, Report::Capabilities(Some(capabilities()), 20));
             fixture.set_policy(host, UNPLUGS);
@@ -300,7 +300,7 @@ async fn a_whole_host_is_taken_over_by_priority_and_failed_back() {
 }
 
 #[tokio::test]
-async fn a_token_for_one_partition_neither_sees_nor_moves_the_servers_of_another() {
+async fn a_token_for_one_customer_neither_sees_nor_moves_the_servers_of_another() {
     let fixture = FailoverFixture::start().await;
     let administrator = fixture.host.user("ad@a.net", "administrator", &[]).await;
     let narrow = fixture.host.token(&administrator, json!({ "partitions": ["system"] })).await;

@@ -19,7 +19,7 @@ fn parameters(document: &Value, operation: &Value) -> Vec<String> {
 
 #[tokio::test]
 async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
-    let (host, document) = (Host::with_partitions().await, document());
+    let (host, document) = (Host::with_customers().await, document());
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
     let client =
@@ -89,7 +89,7 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
 
 #[tokio::test]
 async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
     let local = host.local().with("content-type", "application/json");
@@ -115,7 +115,7 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
 
 #[tokio::test]
 async fn a_server_that_is_removed_between_two_pages_hides_no_other() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let local = host.local();
     let first = local.get("/api/v1/vps?per=1").await.ok();

@@ -37,7 +37,7 @@ async fn next(socket: &mut Socket) -> String {
 }
 
 async fn with_servers() -> Host {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     host
 }

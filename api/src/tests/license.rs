@@ -19,7 +19,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 #[tokio::test]
 async fn a_licence_is_applied_audited_and_removed() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let client = host.user("ana@a.net", "administrator", &[]).await;
     assert_eq!(client.get(PATH).await.ok()["license"], Value::Null);
     let body = json!({ "file": file("D14D7D0E", START) });

@@ -60,7 +60,7 @@ pub(super) async fn set_up(client: &Client) {
 
 #[tokio::test]
 async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host.local()).await;
     for path in ["/mail/server", "/log", "/audit"] {
         let body = host.local().get(&format!("/api/v1{path}")).await.ok().to_string();
@@ -87,7 +87,7 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
 
 #[tokio::test]
 async fn wrong_values_are_quoted_with_a_right_form() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let server = with(server(), "password", json!("secret"));
     for (path, body, words) in [
         ("/mail/server", with(server.clone(), "host", json!("smtp://a.net")), "'smtp://a.net' is not a name"),
@@ -114,7 +114,7 @@ async fn wrong_values_are_quoted_with_a_right_form() {
 
 #[tokio::test]
 async fn only_the_privilege_for_mail_moves_the_links() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let role = json!({ "name": "tuner", "privileges": ["sip.read", "settings.edit"] });
     host.local().post("/api/v1/roles", &role).await.ok();
     let tuner = host.user("ana@a.net", "tuner", &["system"]).await;
@@ -130,7 +130,7 @@ async fn only_the_privilege_for_mail_moves_the_links() {
 
 #[tokio::test]
 async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let request_body = |each_attack| json!({ "each_attack": each_attack, "daily_summary": false });
     put(&host.user("ana@a.net", "viewer", &[]).await, "/me/notifications", &request_body(true)).await.ok();
     put(&host.user("ben@a.net", "viewer", &[]).await, "/me/notifications", &request_body(false)).await.ok();
@@ -148,7 +148,7 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
 
 #[tokio::test]
 async fn log_in_details_require_a_server_and_the_users_own_link() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let added =
         host.local().post("/api/v1/users", &json!({ "email": "ana@a.net", "role": "viewer" })).await.ok();
     let (path, link) = ("/api/v1/users/ana@a.net/login-mail", json!({ "link": added["link"]["path"] }));

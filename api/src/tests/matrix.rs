@@ -121,7 +121,7 @@ enum Via {
 }
 
 /// 403, 404, or `None` if the caller gets through.
-fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> {
+fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
     let ((roles, is_in_system), path) = (expected(route), route.path);
     let is_public = route.method == Method::POST && ["/session", "/password"].contains(&path);
     let makes_credentials = path.contains("totp")
@@ -132,7 +132,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     let is_barred =
         (via != Via::Session && makes_credentials) || (via == Via::ReadOnlyToken && needs_writing);
     // An administrator is in every partition; only a token can be narrowed to one.
-    let is_outside = partition != "system" && (role != 'A' || via != Via::Session);
+    let is_outside = customer != "system" && (role != 'A' || via != Via::Session);
     let revokes_wider_tokens =
         role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
     // These reach the servers of all partitions, and each token here has only one.
@@ -181,7 +181,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     }
 }
 
-async fn walk(host: &Host, client: Client, role: char, partition: &str, via: Via) {
+async fn walk(host: &Host, client: Client, role: char, customer: &str, via: Via) {
     let client = client.with("content-type", "application/json");
     // Last comes the request that ends the caller's own credential.
     let own = if via == Via::Session { "/session" } else { "/me/tokens" };
@@ -194,8 +194,8 @@ async fn walk(host: &Host, client: Client, role: char, partition: &str, via: Via
         let refused = Some(status).filter(|status| matches!(status, 401 | 403 | 404 | 500..));
         assert_eq!(
             refused,
-            refusal(route, role, partition, via),
-            "{role} in {partition}, {via:?}: {} {path}",
+            refusal(route, role, customer, via),
+            "{role} in {customer}, {via:?}: {} {path}",
             route.method
         );
         assert!(refused.is_none() || host.world.applied() == before, "{path} wrote");
@@ -203,19 +203,19 @@ async fn walk(host: &Host, client: Client, role: char, partition: &str, via: Via
 }
 
 #[tokio::test]
-async fn every_route_admits_exactly_its_roles_within_their_partitions() {
+async fn every_route_admits_exactly_its_roles_within_their_customers() {
     for (role, name) in ROLES {
-        for partition in ["system", "bank"] {
-            let host = Host::with_partitions().await;
+        for customer in ["system", "bank"] {
+            let host = Host::with_customers().await;
             host.local().post("/api/v1/roles", &json!({ "name": "nothing", "privileges": [] })).await.ok();
             for via in [Via::Session, Via::Token, Via::ReadOnlyToken] {
-                let mut client = host.user(&format!("{via:?}@a.net"), name, &[partition]).await;
+                let mut client = host.user(&format!("{via:?}@a.net"), name, &[customer]).await;
                 if via != Via::Session {
                     let restrictions =
-                        json!({ "partitions": [partition], "read_only": via == Via::ReadOnlyToken });
+                        json!({ "partitions": [customer], "read_only": via == Via::ReadOnlyToken });
                     client = host.token(&client, restrictions).await;
                 }
-                walk(&host, client, role, partition, via).await;
+                walk(&host, client, role, customer, via).await;
             }
         }
     }
@@ -223,15 +223,15 @@ async fn every_route_admits_exactly_its_roles_within_their_partitions() {
 
 #[tokio::test]
 async fn the_explanation_agrees_with_the_rights() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     for (_, role) in &ROLES[..6] {
-        for partition in ["system", "bank"] {
-            let email = format!("{role}@{partition}");
-            let client = host.user(&email, role, &[partition]).await;
+        for customer in ["system", "bank"] {
+            let email = format!("{role}@{customer}");
+            let client = host.user(&email, role, &[customer]).await;
             let me = client.get("/api/v1/me").await.ok();
             for action in log_format::event::Privilege::ALL.map(|privilege| privilege.name()) {
                 let mut is_allowed = false;
-                for target in ["system", partition] {
+                for target in ["system", customer] {
                     let path = format!("/api/v1/access/explain?user={email}&action={action}&target={target}");
                     is_allowed |= client.get(&path).await.ok()["allowed"] == true;
                 }

@@ -41,7 +41,7 @@ pub(super) fn report(host: &Host) {
 
 #[tokio::test]
 async fn known_source_is_listed_with_its_reason_searched_and_paged() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let client = host.signed_in().await;
     super::endpoints::name(&client).await;
     report(&host);
@@ -72,7 +72,7 @@ async fn known_source_is_listed_with_its_reason_searched_and_paged() {
 
 #[tokio::test]
 async fn a_removed_partner_stays_removed_and_the_audit_log_has_it() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let client = host.signed_in().await;
     report(&host);
     client.delete("/api/v1/partners/::ffff:192.0.2.33").await.ok();
@@ -116,7 +116,7 @@ async fn guessing_among_working_phones_is_explained() {
 
 #[tokio::test]
 async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     super::compute::set_up(&host).await;
     let client = host.signed_in().await;
     let address =

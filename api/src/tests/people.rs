@@ -45,11 +45,11 @@ impl Answer {
 
 impl Host {
     /// A host of the newest level with the partitions `bank` and `shop`.
-    pub(super) async fn with_partitions() -> Self {
-        Self::start().add_partitions().await
+    pub(super) async fn with_customers() -> Self {
+        Self::start().add_customers().await
     }
 
-    pub(super) async fn add_partitions(self) -> Self {
+    pub(super) async fn add_customers(self) -> Self {
         self.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         for name in ["bank", "shop"] {
             self.local().post("/api/v1/partitions", &json!({ "name": name })).await.ok();
@@ -58,8 +58,8 @@ impl Host {
     }
 
     /// Adds a user and signs in.
-    pub(super) async fn user(&self, email: &str, role: &str, partitions: &[&str]) -> Client {
-        let form = json!({ "email": email, "role": role, "partitions": partitions, "password": PASSWORD });
+    pub(super) async fn user(&self, email: &str, role: &str, customers: &[&str]) -> Client {
+        let form = json!({ "email": email, "role": role, "partitions": customers, "password": PASSWORD });
         self.local().post("/api/v1/users", &form).await.ok();
         self.session_of(&self.sign_in(email, PASSWORD, None).await)
     }

@@ -8,12 +8,12 @@ use crate::{Limits, Transport};
 
 #[tokio::test]
 async fn more_users_give_a_customer_no_more_streams() {
-    let limits = Limits { streams: 1, streams_per_partition: 2, ..Limits::default() };
-    let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]).add_partitions().await;
+    let limits = Limits { streams: 1, streams_per_customer: 2, ..Limits::default() };
+    let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]).add_customers().await;
     let mut clients = Vec::new();
-    for (number, partition) in ["bank", "bank", "bank", "shop", "system"].into_iter().enumerate() {
+    for (number, customer) in ["bank", "bank", "bank", "shop", "system"].into_iter().enumerate() {
         let email = format!("{number}@a.net");
-        let form = json!({ "email": email, "role": "auditor", "partitions": [partition] });
+        let form = json!({ "email": email, "role": "auditor", "partitions": [customer] });
         host.local().post("/api/v1/users", &form).await.ok();
         clients.push(host.token_of(&email).await);
     }
@@ -30,7 +30,7 @@ async fn more_users_give_a_customer_no_more_streams() {
 
 #[tokio::test]
 async fn a_customer_mails_a_stranger_five_times_and_the_provider_is_not_held_up() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "partition-admin", &["bank"]).await;
     host.user("ben@a.net", "viewer", &["bank"]).await;
     super::mail::set_up(&host.local()).await;

@@ -31,10 +31,10 @@ struct Planted(BTreeMap<String, TextLocation>);
 
 #[tokio::test]
 async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     super::mail::set_up(&host.local()).await;
     let mut readers = Vec::new();
-    for (role, partition, audience) in [
+    for (role, customer, audience) in [
         ("administrator", None, Audience::Administrator),
         ("operator", None, Audience::Viewer),
         ("auditor", None, Audience::Viewer),
@@ -42,12 +42,12 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
         ("partition-admin", Some("bank"), Audience::Customer),
         ("partition-operator", Some("bank"), Audience::Customer),
     ] {
-        readers.push((role, host.user(&format!("{role}@a.net"), role, partition.as_slice()).await, audience));
+        readers.push((role, host.user(&format!("{role}@a.net"), role, customer.as_slice()).await, audience));
     }
     host.local().post("/api/v1/users/viewer@a.net/login-mail", &json!({})).await.ok();
     let before = host.world.applied();
     let planted = Planted::in_log_of(&host);
-    let last = host.world.store(QuotasSet { partition: "bank".to_owned(), quotas: Vec::new() }.into());
+    let last = host.world.store(QuotasSet { customer: "bank".to_owned(), quotas: Vec::new() }.into());
 
     for (role, client, audience) in readers {
         let mut ways = vec![
@@ -213,7 +213,7 @@ fn messages(host: &Host, after: LogIndex, audience: Audience) -> String {
             Topic::Incident { ordinal: 0 },
             Topic::Security { ordinal: 0 },
             Topic::Alerts { ordinal: 0, place: Some(0) },
-            Topic::PartitionAlerts { partition: "bank".to_owned() },
+            Topic::CustomerAlerts { customer: "bank".to_owned() },
         ] {
             message.topic = topic;
             all += &format!("{:?}", Writer::new(&views, "").render(&message, &context));

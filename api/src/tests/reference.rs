@@ -26,7 +26,7 @@ fn the_page_lists_every_route() {
 
 #[tokio::test]
 async fn the_page_lists_every_metric() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     // A host has the metrics of pools only after it has reported its capacity.
     report(&host, Report::Capacity(Capacity { memory_bytes: 1 << 34, processors: 4, ..Capacity::default() }));

@@ -109,7 +109,7 @@ impl Remotes for FixedMetrics {
 
 /// A host with the servers of [`set_up`], in a cluster whose hosts all know sites.
 pub(super) async fn host() -> Host {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     host.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
     host

@@ -70,10 +70,10 @@ impl ResourceMetrics for FakeMetrics {
 
 #[tokio::test]
 async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
-    let partition = host.world.views().compute.named("bank1").unwrap().profile.partition.clone();
-    let customer = host.user("ana@a.net", "partition-admin", &[&partition]).await;
+    let customer = host.world.views().compute.named("bank1").unwrap().profile.customer.clone();
+    let customer = host.user("ana@a.net", "partition-admin", &[&customer]).await;
     let own = customer.get("/api/v1/vps/bank1/history?step=hour").await.ok();
     assert_eq!((&own["step_seconds"], &own["complete"]), (&json!(3_600), &json!(true)));
     assert_eq!((&own["items"][0]["cpu_percent"], &own["items"][0]["phones"]), (&json!(7.0), &Value::Null));
@@ -86,7 +86,7 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
 
 #[tokio::test]
 async fn an_unknown_figure_has_no_series() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let text = host.local().get("/metrics").await.body;
     let values = |start: &str| {

@@ -33,7 +33,7 @@ fn through(written: &Value, password: &str) -> Value {
 
 #[tokio::test]
 async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     for form in [
         json!({ "email": "1@a.net", "role": "viewer", "password": "another long password" }),
         json!({ "email": "2@a.net", "role": "viewer", "password": PASSWORD, "status": "suspended" }),
@@ -54,7 +54,7 @@ async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password(
 
 #[tokio::test]
 async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
     let (anybody, form) = (host.client(), through(&invited, PASSWORD));
     assert_eq!(anybody.post("/api/v1/password", &form).await.ok()["email"], ANA);
@@ -75,7 +75,7 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
 
 #[tokio::test]
 async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let (seed, recovery) = enrol(&host, &host.user(ANA, "viewer", &[]).await).await;
     let asked = host.sign_in(ANA, PASSWORD, None).await;
     assert_eq!((asked.code().as_str(), asked.header("set-cookie")), ("second_factor_required", ""));
@@ -105,7 +105,7 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
 
 #[tokio::test]
 async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let role = json!({ "name": "careful", "privileges": ["sip.read"], "needs_second_factor": true });
     host.local().post("/api/v1/roles", &role).await.ok();
     let ana = host.user(ANA, "careful", &["system"]).await;
@@ -117,7 +117,7 @@ async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
 
 #[tokio::test]
 async fn a_link_does_not_survive_a_promotion() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
     host.local().put("/api/v1/users/ana@a.net", &json!({ "role": "administrator" })).await.ok();
     assert_eq!(
@@ -128,7 +128,7 @@ async fn a_link_does_not_survive_a_promotion() {
 
 #[tokio::test]
 async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let (local, own) = (host.local(), "/api/v1/users/ana@a.net");
     let ana = host.user(ANA, "partition-admin", &["bank"]).await;
     let token = host.token(&ana, json!({})).await;
@@ -158,7 +158,7 @@ async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
 
 #[tokio::test]
 async fn a_token_does_not_move_its_owners_security_mails() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let (ana, own) = (host.user(ANA, "partition-admin", &["bank"]).await, "/api/v1/users/ana@a.net");
     let (token, moved) = (host.token(&ana, json!({})).await, json!({ "email": "thief@b.net" }));
     assert_eq!(token.put(own, &moved).await.code(), "forbidden");

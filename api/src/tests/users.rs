@@ -9,19 +9,19 @@ use super::host::Host;
 use super::people::PASSWORD;
 
 #[tokio::test]
-async fn a_partitions_administrator_grants_and_takes_over_nothing_beyond_its_own_rights() {
-    let host = Host::with_partitions().await;
+async fn a_customers_administrator_grants_and_takes_over_nothing_beyond_its_own_rights() {
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "Partition Admin", &["bank"]).await;
     let strong = json!({ "name": "strong", "privileges": ["host.members"], "partition": "bank" });
     assert_eq!(ana.post("/api/v1/roles", &strong).await.code(), "forbidden");
     host.local().post("/api/v1/roles", &strong).await.ok();
-    for (role, partitions, code) in [
+    for (role, customers, code) in [
         ("administrator", json!(["bank"]), "forbidden"),
         ("strong", json!(["bank"]), "forbidden"),
         ("viewer", json!([]), "forbidden"),
         ("viewer", json!(["bank", "system"]), "invalid_field"),
     ] {
-        let form = json!({ "email": "new@a.net", "role": role, "partitions": partitions });
+        let form = json!({ "email": "new@a.net", "role": role, "partitions": customers });
         assert_eq!(ana.post("/api/v1/users", &form).await.code(), code, "{form}");
         assert_eq!(ana.put("/api/v1/users/ana@a.net", &form).await.code(), code, "{form}");
     }
@@ -48,7 +48,7 @@ async fn a_partitions_administrator_grants_and_takes_over_nothing_beyond_its_own
 
 #[tokio::test]
 async fn suspension_ends_sessions_and_tokens_in_its_own_entry_and_for_good() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "operator", &[]).await;
     let token = host.token(&ana, json!({})).await;
     let stream = token.open(http::Method::GET, "/api/v1/events", "").await;
@@ -67,7 +67,7 @@ async fn suspension_ends_sessions_and_tokens_in_its_own_entry_and_for_good() {
 
 #[tokio::test]
 async fn the_last_active_administrator_stays() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let (ana, path) = (host.user("ana@a.net", "administrator", &[]).await, "/api/v1/users/ana@a.net");
     for change in [json!({ "status": "suspended" }), json!({ "role": "viewer" })] {
         assert_eq!(host.local().put(path, &change).await.code(), "last_administrator");
@@ -78,7 +78,7 @@ async fn the_last_active_administrator_stays() {
 
 #[tokio::test]
 async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let (local, block) = (host.local(), json!({ "address": "192.0.2.1" }));
     local.post("/api/v1/roles", &json!({ "name": "desk", "privileges": ["log.read"] })).await.ok();
     let ana = host.user("ana@a.net", "desk", &["system", "bank"]).await;
@@ -104,7 +104,7 @@ async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
 
 #[tokio::test]
 async fn a_user_is_added_once_and_wrong_fields_are_named() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let form = json!({ "email": "Ana@a.net", "role": "partition-admin", "partitions": ["bank"], "password": PASSWORD });
     for (field, value) in [
         ("email", json!("ana")),
@@ -126,7 +126,7 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
 
 #[tokio::test]
 async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_decomposed() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let (local, stored) = (host.local(), "jo\u{308}rg@a.net");
     let profile = Profile { email: stored.to_owned(), role: "viewer".to_owned(), ..Profile::default() };
     let created = UserCreated { user: UserId::new([1; 16]), profile, password: None, link: None };
@@ -145,8 +145,8 @@ async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_dec
 }
 
 #[tokio::test]
-async fn a_partition_is_found_by_the_name_with_which_it_was_added() {
-    let host = Host::with_partitions().await;
+async fn a_customer_is_found_by_the_name_with_which_it_was_added() {
+    let host = Host::with_customers().await;
     super::compute::set_up(&host).await;
     let local = host.local();
     local.post("/api/v1/partitions", &json!({ "name": "City Bank" })).await.ok();
@@ -158,7 +158,7 @@ async fn a_partition_is_found_by_the_name_with_which_it_was_added() {
 
 #[tokio::test]
 async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "viewer", &["bank"]).await;
     let form = json!({ "name": "script", "read_only": true, "networks": ["192.0.2.0/24"] });
     let created = ana.post("/api/v1/me/tokens", &form).await.ok();

@@ -14,7 +14,7 @@ const LEFT_OUT: [&str; 3] = ["/endpoints", "/events", "/openapi.json"];
 
 #[tokio::test]
 async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     set_up(&host).await;
     super::mail::set_up(&host.local()).await;
     let viewer = host.user("noc@a.net", "viewer", &["system"]).await;
@@ -47,8 +47,8 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
 }
 
 #[tokio::test]
-async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_partition() {
-    let host = Host::with_partitions().await;
+async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_customer() {
+    let host = Host::with_customers().await;
     set_up(&host).await;
     host.local()
         .post("/api/v1/users", &json!({ "email": "noc@a.net", "role": "viewer", "partitions": ["system"] }))
@@ -57,12 +57,12 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_part
     let mut entry = host.world.last_entry();
     let (views, mut recorded) = (host.world.views(), entry.events[0].clone());
     let rights = views.accounts.rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
-    for (partition, shown) in [("system", 1), ("bank", 0)] {
+    for (customer, shown) in [("system", 1), ("bank", 0)] {
         let subject =
-            views.compute.servers().find(|server| server.profile.partition == partition).unwrap().subject();
-        let policy = NetworkPolicy { open_to: vec![partition.to_owned()], ..NetworkPolicy::default() };
+            views.compute.servers().find(|server| server.profile.customer == customer).unwrap().subject();
+        let policy = NetworkPolicy { open_to: vec![customer.to_owned()], ..NetworkPolicy::default() };
         let events: [Event; 3] = [
-            QuotasSet { partition: partition.to_owned(), quotas: Vec::new() }.into(),
+            QuotasSet { customer: customer.to_owned(), quotas: Vec::new() }.into(),
             PacketsFiltered { subject, packets: Vec::new() }.into(),
             NetworkPolicySet { name: "LAN".to_owned(), policy }.into(),
         ];
@@ -76,8 +76,8 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_part
 }
 
 #[tokio::test]
-async fn a_new_partition_sees_no_task_of_a_removed_one_of_its_name() {
-    let host = Host::with_partitions().await;
+async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
+    let host = Host::with_customers().await;
     set_up(&host).await;
     let local = host.local();
     let made = local.post("/api/v1/vps", &json!({ "name": "secret", "partition": "shop" })).await.ok();
@@ -100,10 +100,10 @@ async fn a_new_partition_sees_no_task_of_a_removed_one_of_its_name() {
 #[tokio::test]
 #[expect(clippy::disallowed_methods, reason = "reads golden files")]
 async fn no_kind_of_event_shows_a_customer_anything_of_another() {
-    let host = Host::with_partitions().await;
+    let host = Host::with_customers().await;
     host.local().post("/api/v1/partitions", &json!({ "name": "city-bank" })).await.ok();
-    for (email, partition) in [("own@a.net", "city-bank"), ("other@a.net", "shop")] {
-        host.user(email, "partition-admin", &[partition]).await;
+    for (email, customer) in [("own@a.net", "city-bank"), ("other@a.net", "shop")] {
+        host.user(email, "partition-admin", &[customer]).await;
     }
     let (views, entry) = (host.world.views(), host.world.last_entry());
     let shown = |email: &str, event: &Event| {

@@ -12,7 +12,8 @@ pub struct PostApiToken {
     pub name: String,
     pub read_only: bool,
     /// Empty: all of the owner's.
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
     /// Addresses or networks from which it works. Empty: all.
     pub networks: Vec<String>,
     /// Its life; without it, until it is revoked.
@@ -32,7 +33,8 @@ pub struct ApiToken {
     pub user: String,
     pub read_only: bool,
     /// Empty: all of the owner's.
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
     /// Addresses or networks from which it works. Empty: all.
     pub networks: Vec<String>,
     pub created_at: Time,

@@ -63,7 +63,8 @@ pub struct AuditRecord {
     pub method: Option<String>,
     pub path: Option<String>,
     pub user_agent: Option<String>,
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
     pub targets: Vec<AuditTarget>,
     pub changes: Vec<AuditChange>,
     pub result: AuditResult,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 words! {
     AccessCondition {
         Status = "status",
-        Partition = "partition",
+        Customer = "partition",
         Role = "role",
         Token = "token",
     }
@@ -15,16 +15,16 @@ words! {
     AccessCode {
         UserActive = "user_active",
         UserSuspended = "user_suspended",
-        PartitionSuspended = "partition_suspended",
+        CustomerSuspended = "partition_suspended",
         SecondFactorMissing = "second_factor_missing",
         OnlyInSystem = "only_in_system",
-        InPartition = "in_partition",
-        NotInPartition = "not_in_partition",
+        InCustomer = "in_partition",
+        NotInCustomer = "not_in_partition",
         RoleHas = "role_has",
         RoleLacks = "role_lacks",
         TokenExpired = "token_expired",
         TokenReadOnly = "token_read_only",
-        TokenForOtherPartitions = "token_for_other_partitions",
+        TokenForOtherCustomers = "token_for_other_partitions",
         TokenAllows = "token_allows",
         TokenNetwork = "token_network",
     }
@@ -62,7 +62,8 @@ pub struct AccessValues {
     /// The privilege that was asked for.
     pub action: String,
     /// The partition that was asked for.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The id of the token that was asked for.
     pub token: Option<String>,
     /// token_network: one of the networks from which the token works.

@@ -14,10 +14,13 @@ pub struct Me {
     /// What the caller can use: role, partitions and token together.
     pub privileges: Vec<Privilege>,
     /// The partitions that the caller reaches.
-    pub partitions: Vec<String>,
-    pub all_partitions: bool,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
+    #[serde(rename = "all_partitions")]
+    pub all_customers: bool,
     /// The privileges of protection that the caller has for the systems of these partitions.
-    pub partition_privileges: Vec<Privilege>,
+    #[serde(rename = "partition_privileges")]
+    pub customer_privileges: Vec<Privilege>,
     /// The role needs one; until then only /me and /session work.
     pub must_set_up_second_factor: bool,
     pub recovery_codes_left: usize,

@@ -138,7 +138,7 @@ words! {
         RangeInUse = "range_in_use",
         NetworkFull = "network_full",
         QuotaExceeded = "quota_exceeded",
-        PartitionSuspended = "partition_suspended",
+        CustomerSuspended = "partition_suspended",
         NoCapacity = "no_capacity",
         AddressInUse = "address_in_use",
         MacInUse = "mac_in_use",
@@ -208,7 +208,7 @@ impl ProblemCode {
             ProblemCode::SecondFactorMissing,
             ProblemCode::AlreadyCreatedSecretNotRecoverable,
             ProblemCode::SecretUnavailable,
-            ProblemCode::PartitionSuspended,
+            ProblemCode::CustomerSuspended,
             ProblemCode::GuestUnreachable,
             ProblemCode::SiteUnreachable,
         ];

@@ -24,7 +24,8 @@ fn privileges() -> Vec<&'static str> {
 pub struct Role {
     pub name: String,
     /// Its owner. A role of system can be given in every partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     pub privileges: Vec<Privilege>,
     pub needs_second_factor: bool,
     pub built_in: bool,
@@ -40,8 +41,8 @@ pub struct Role {
 pub struct PostRole {
     pub name: String,
     /// Default: system.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
     pub privileges: Vec<Privilege>,
     #[serde(default)]
     pub needs_second_factor: bool,

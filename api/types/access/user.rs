@@ -33,7 +33,8 @@ pub struct User {
     pub role: String,
     /// Where the role applies. Empty: in all partitions, which only a global role allows. An
     /// administrator always has all.
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
     pub first_name: String,
     pub last_name: String,
     pub phone: String,
@@ -62,8 +63,8 @@ pub struct PostUser {
     pub role: Option<String>,
     /// Where the role applies. Empty: in all partitions, which only a global role allows. An
     /// administrator always has all.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partitions: Option<Vec<String>>,
+    #[serde(rename = "partitions", skip_serializing_if = "Option::is_none")]
+    pub customers: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -91,8 +92,8 @@ pub struct PutUser {
     pub role: Option<String>,
     /// Where the role applies. Empty: in all partitions, which only a global role allows. An
     /// administrator always has all.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partitions: Option<Vec<String>>,
+    #[serde(rename = "partitions", skip_serializing_if = "Option::is_none")]
+    pub customers: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,8 +110,8 @@ pub struct PutUser {
 
 impl From<PutUser> for PostUser {
     fn from(form: PutUser) -> Self {
-        let PutUser { email, status, role, partitions, first_name, last_name, phone, fax, password } = form;
-        Self { email, status, role, partitions, first_name, last_name, phone, fax, password }
+        let PutUser { email, status, role, customers, first_name, last_name, phone, fax, password } = form;
+        Self { email, status, role, customers, first_name, last_name, phone, fax, password }
     }
 }
 

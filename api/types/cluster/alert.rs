@@ -21,7 +21,8 @@ pub struct ClusterAlert {
     pub severity: String,
     pub subject: AlertSubject,
     /// The partition of the server that the alert is about.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     pub host: Option<HostName>,
     /// The servers that the alert concerns, as far as the caller may see them; 256 at most.
     pub servers: Vec<ServerName>,
@@ -48,9 +49,11 @@ pub struct ClusterAlert {
 #[serde(default)]
 pub struct AffectedServer {
     pub server: ServerName,
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The display name of its customer.
-    pub partition_display_name: Option<String>,
+    #[serde(rename = "partition_display_name")]
+    pub customer_display_name: Option<String>,
     /// Null unless the alert is open, and is about a host or a pool that does not serve.
     pub fate: Option<Fate>,
     /// The host to which the server goes, or has gone.

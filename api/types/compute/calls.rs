@@ -406,7 +406,8 @@ pub struct FailingAccount {
 #[serde(default)]
 pub struct CallSettings {
     /// Null for the cluster.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     pub message_days: u16,
     pub summary_days: u16,
     /// The most days that can be chosen.

@@ -14,7 +14,8 @@ pub struct Certificate {
     /// The server's name; null for the console.
     #[serde(rename = "vps")]
     pub server: Option<String>,
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     pub state: CertificateState,
     /// Of the newest one that was issued, in hexadecimal.
     pub serial: Option<String>,

@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, PatchPartition, ServerCreated};
+use super::{Cause, PatchCustomer, ServerCreated};
 
 /// A partition in the list of all.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Partition {
+#[serde(rename = "Partition", default)]
+pub struct Customer {
     pub name: String,
     pub display_name: Option<String>,
     pub contact: Option<String>,
@@ -18,14 +18,14 @@ pub struct Partition {
     pub users: usize,
     pub servers: usize,
     #[cfg_attr(feature = "schemas", schemars(extend("enum" = ["active", "suspended", "removing"])))]
-    pub state: PartitionState,
+    pub state: CustomerState,
 }
 
 /// What goes when a partition is removed with its contents.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionContents {
+#[serde(rename = "PartitionContents", default)]
+pub struct CustomerContents {
     pub servers: Vec<String>,
     /// The number of snapshots, recovery points and backups.
     pub copies: usize,
@@ -42,10 +42,10 @@ pub struct PartitionContents {
 /// A partition after a change of its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionChanged {
+#[serde(rename = "PartitionChanged", default)]
+pub struct CustomerChanged {
     pub log_index: u64,
-    pub state: PartitionState,
+    pub state: CustomerState,
     /// Its servers that run.
     pub running: Vec<String>,
     /// Its servers that have not reached their wanted state, or have failed to.
@@ -55,8 +55,8 @@ pub struct PartitionChanged {
 /// A new customer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionAdded {
+#[serde(rename = "PartitionAdded", default)]
+pub struct CustomerAdded {
     pub log_index: u64,
     /// The partition's name as it is stored.
     pub name: String,
@@ -94,8 +94,8 @@ pub struct PostSuspension {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostPartition {
+#[serde(rename = "PostPartition", deny_unknown_fields)]
+pub struct PostCustomer {
     /// Lower-case letters, digits and hyphens. Blanks become hyphens.
     pub name: String,
     /// The customer's name as people write it, in up to 100 characters. An empty text is none, as
@@ -109,7 +109,7 @@ pub struct PostPartition {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub quota: Option<PatchPartition>,
+    pub quota: Option<PatchCustomer>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub admin: Option<PostFirstUser>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -169,7 +169,7 @@ pub struct PostFirstServer {
 
 words! {
     /// The state of a partition.
-    PartitionState { Active = "active", Suspended = "suspended", Removing = "removing", Removed = "removed" }
+    CustomerState { Active = "active", Suspended = "suspended", Removing = "removing", Removed = "removed" }
 }
 
 words! {

@@ -13,9 +13,11 @@ pub struct DeletedServer {
     pub id: String,
     pub name: String,
     /// The partition that it had.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Whether that partition is removed. The server then comes back only with it.
-    pub partition_removed: bool,
+    #[serde(rename = "partition_removed")]
+    pub customer_removed: bool,
     /// The host that has its data.
     pub host: HostName,
     pub deleted_at: Time,
@@ -28,8 +30,8 @@ pub struct DeletedServer {
 /// A removed partition that can come back.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct RemovedPartition {
+#[serde(rename = "RemovedPartition", default)]
+pub struct RemovedCustomer {
     /// Tells it from others of that name.
     pub id: String,
     pub name: String,
@@ -43,8 +45,8 @@ pub struct RemovedPartition {
 /// A partition that is on its way back, or has arrived.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionUndeleted {
+#[serde(rename = "PartitionUndeleted", default)]
+pub struct CustomerUndeleted {
     pub log_index: u64,
     pub name: String,
     /// Whether all is back that can be.

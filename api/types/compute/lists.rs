@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Partition, Server};
+use super::{Customer, Server};
 use crate::Time;
 
 /// One page of servers.
@@ -37,9 +37,9 @@ pub struct ServerCounts {
 /// One page of partitions.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionList {
-    pub items: Vec<Partition>,
+#[serde(rename = "PartitionList", default)]
+pub struct CustomerList {
+    pub items: Vec<Customer>,
     /// Rows on all pages.
     pub total: usize,
     /// The log index at which this is true.
@@ -47,14 +47,14 @@ pub struct PartitionList {
     /// This host's clock, for counting down. RFC 3339 in UTC.
     pub now: Time,
     /// Null while the rows have no health.
-    pub counts: Option<PartitionCounts>,
+    pub counts: Option<CustomerCounts>,
 }
 
 /// How many partitions each value of `only` leaves of those that match the other parameters.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionCounts {
+#[serde(rename = "PartitionCounts", default)]
+pub struct CustomerCounts {
     pub all: usize,
     pub trouble: usize,
     #[serde(rename = "unsafe")]

@@ -12,7 +12,8 @@ use crate::cluster::HostName;
 #[serde(rename = "VpsNetwork", default)]
 pub struct ServerNetwork {
     pub name: String,
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     pub range: String,
     pub bridge: String,
     /// Whether each host creates the network's bridge and acts as its gateway. Null until all hosts
@@ -135,8 +136,8 @@ pub struct PostServerNetwork {
     pub bridge: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
     #[serde(default, skip_serializing_if = "is_false")]
     pub decoys: bool,
     /// Up to three name servers for the network's guests. Without any, guests get those of their

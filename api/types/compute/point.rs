@@ -102,8 +102,8 @@ pub struct PostRestore {
     #[serde(default, skip_serializing_if = "is_false")]
     pub keep_settings: bool,
     /// The server's partition. Defaults to that of the point; only the provider chooses another.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{PartitionContents, PartitionState, given_or_null};
+use super::{CustomerContents, CustomerState, given_or_null};
 use crate::Time;
 use crate::cluster::HostName;
 
 /// A partition with its quotas, and what it uses.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionQuotas {
+#[serde(rename = "PartitionQuotas", default)]
+pub struct CustomerQuotas {
     pub name: String,
     pub display_name: Option<String>,
     pub contact: Option<String>,
@@ -20,7 +20,7 @@ pub struct PartitionQuotas {
     /// A later partition of the same name has another one. 0 is the partition system.
     pub id: u32,
     /// The limits that every server gets which the customer makes.
-    pub limits: PartitionLimits,
+    pub limits: CustomerLimits,
     /// The most that the partition may have. Null for the partition system, which has no quotas.
     pub quota: Option<Amounts>,
     /// What the partition has. A server without a limit of its own counts as one processor and as
@@ -28,19 +28,19 @@ pub struct PartitionQuotas {
     pub used: Amounts,
     /// The quotas that the provider has set. The others have their defaults.
     pub set: Vec<String>,
-    pub state: PartitionState,
+    pub state: CustomerState,
     pub suspended_since: Option<Time>,
     /// Why it is suspended. Only for the provider, as is the next.
     pub reason: Option<String>,
     /// What goes when it is removed with its contents.
-    pub contents: Option<PartitionContents>,
+    pub contents: Option<CustomerContents>,
 }
 
 /// The limits for each server of a partition; null: none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionLimits {
+#[serde(rename = "PartitionLimits", default)]
+pub struct CustomerLimits {
     pub processes: Option<u32>,
     pub swap_bytes: Option<u64>,
     pub io_mbps: Option<u32>,
@@ -90,8 +90,8 @@ pub struct HostCapacity {
 /// left out stay.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PatchPartition {
+#[serde(rename = "PatchPartition", deny_unknown_fields)]
+pub struct PatchCustomer {
     /// The customer's name as people write it, in up to 100 characters. An empty text is none, as
     /// for the next two.
     #[serde(skip_serializing_if = "Option::is_none")]

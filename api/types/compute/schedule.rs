@@ -36,7 +36,8 @@ pub struct Schedule {
     pub effective_max_age_seconds: Option<u64>,
     pub dataset: Option<String>,
     pub selection: SelectionKind,
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     #[serde(rename = "vps")]
     pub servers: Vec<ServerName>,
     pub enabled: bool,
@@ -142,8 +143,8 @@ pub struct PostLinkMeasure {
     pub to_site: Option<String>,
     #[serde(rename = "vps", skip_serializing_if = "Option::is_none")]
     pub servers: Option<Vec<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
 }
 
 // The required members are options too, so that the host can answer their lack with an example.
@@ -174,9 +175,9 @@ pub struct PostSchedule {
     #[serde(rename = "vps", default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "Vec<String>"))]
     pub servers: Option<Vec<String>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "partition", default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "String"))]
-    pub partition: Option<String>,
+    pub customer: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "bool"))]
     pub enabled: Option<bool>,
@@ -233,7 +234,7 @@ words! {
 
 words! {
     /// How a job selects its servers.
-    SelectionKind { All = "all", Partition = "partition", Listed = "listed" }
+    SelectionKind { All = "all", Customer = "partition", Listed = "listed" }
 }
 
 words! {

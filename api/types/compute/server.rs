@@ -19,8 +19,10 @@ pub struct Server {
     /// The server's id, which does not change when the server is renamed or moved.
     pub id: String,
     pub name: String,
-    pub partition: String,
-    pub partition_display_name: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: String,
+    #[serde(rename = "partition_display_name")]
+    pub customer_display_name: Option<String>,
     /// What is wrong with it, the worst first. `bad_calls` is about the last hour. A pool that
     /// another host shares counts as a copy.
     pub troubles: Vec<super::ServerTrouble>,

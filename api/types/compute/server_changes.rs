@@ -47,8 +47,8 @@ pub struct PostServer {
     /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
     /// The host that runs the server, by name or id, or auto for the one that spreads servers best.
     /// Defaults to the host that handles the request while that has memory and room to spare, and
     /// else to the host with the most.
@@ -137,8 +137,8 @@ pub struct PatchServer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The partition that gets the server, with its snapshots and backups. Only for the provider.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<u64>,
     /// The CPU limit as a number of processors; 0 means no limit. It applies to a container at

@@ -157,7 +157,8 @@ pub struct Phone {
     pub server: Option<ServerName>,
     /// The address of the telephone system.
     pub system: String,
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
 }
 
 impl Phone {

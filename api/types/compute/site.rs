@@ -27,7 +27,8 @@ pub struct Site {
     /// The host that receives the copies of a source.
     pub host: Option<HostName>,
     /// The partition that owns the copies of a source.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     /// For how many days the first recovery point of each day stays, whatever the source asks.
     pub keep_days: Option<u16>,
     /// The end of a source's unused invitation.
@@ -172,8 +173,8 @@ pub struct PostSiteInvitation {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_days: Option<u16>,
     /// The partition that owns the copies. Defaults to system.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub partition: Option<String>,
+    #[serde(rename = "partition", skip_serializing_if = "Option::is_none")]
+    pub customer: Option<String>,
     /// The HOST:PORT at which the source reaches the host. Defaults to its cluster address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,

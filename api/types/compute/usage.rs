@@ -18,7 +18,8 @@ pub struct MonthUsage {
     /// False while an open month lacks the last day of a host that does not answer.
     pub complete: bool,
     /// The sums of each partition. Those of phones and calls add up each server's highest.
-    pub partitions: Vec<UsageRow>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<UsageRow>,
     /// Each server, once for each partition that it was in.
     pub servers: Vec<UsageRow>,
 }
@@ -32,7 +33,7 @@ impl MonthUsage {
             .to_owned();
         for row in &self.servers {
             text.push_str(&format!("{},{}", self.month, self.closed));
-            for name in [Some(&row.partition), row.server.as_ref(), row.server_id.as_ref()] {
+            for name in [Some(&row.customer), row.server.as_ref(), row.server_id.as_ref()] {
                 text.push(',');
                 csv::push_text(name.map_or("", String::as_str), &mut text);
             }
@@ -49,7 +50,7 @@ impl MonthUsage {
             let [phones, calls] = [row.most_phones, row.most_calls]
                 .map(|most| most.map(|most| most.to_string()).unwrap_or_default());
             text.push_str(&format!(
-                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls},{}", row.partition_id
+                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls},{}", row.customer_id
             ));
             let UsageRow { down_seconds, planned_down_seconds, unknown_seconds, .. } = row;
             let share = row.availability_percent.map(|share| share.to_string()).unwrap_or_default();
@@ -64,9 +65,11 @@ impl MonthUsage {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct UsageRow {
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Tells a partition from a removed one of the same name.
-    pub partition_id: u32,
+    #[serde(rename = "partition_id")]
+    pub customer_id: u32,
     /// Whether the partition has been removed.
     pub removed: bool,
     /// The server's last name; null in the sums of a partition.

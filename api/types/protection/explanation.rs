@@ -9,7 +9,7 @@ use super::POSITION;
 use super::{Attack, Block, EnforcementMode, OwnServer, RuleMode, Standing};
 use crate::Time;
 use crate::cluster::{Behind, HostName, OpenedHere};
-use crate::compute::PartitionAddress;
+use crate::compute::CustomerAddress;
 
 words! {
     /// What holds for an address.
@@ -120,7 +120,8 @@ pub struct Explanation {
     pub standing_total: usize,
     /// What applies at the systems of up to 16 partitions that have a list entry or an unblock for
     /// the address.
-    pub partitions: Vec<PartitionAddress>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<CustomerAddress>,
     /// What this host lacks until it has caught up with the cluster; null: nothing.
     pub behind: Option<Behind>,
 }

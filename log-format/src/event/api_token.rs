@@ -45,7 +45,8 @@ pub struct TokenRestrictions {
     /// Whether it may change nothing.
     pub is_read_only: bool,
     /// The partitions in which it works; empty: all of the owner's.
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
     /// The networks from which it works; empty: all.
     pub networks: Vec<IpNet>,
     /// Its end; `None`: never.
@@ -54,9 +55,9 @@ pub struct TokenRestrictions {
 
 impl TokenRestrictions {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { is_read_only, partitions, networks, until } = self;
+        let Self { is_read_only, customers, networks, until } = self;
         out.word("read_only", is_read_only);
-        out.strings("only_in", partitions);
+        out.strings("only_in", customers);
         out.list("only_from", networks.iter());
         if let Some(until) = until {
             out.word("until", until);

@@ -33,7 +33,8 @@ impl CallRetention {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRecordsSet {
     /// The customer; `None`: the cluster.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     /// The times from now on.
     pub retention: CallRetention,
     /// What each host keeps at most; `None` for a customer.
@@ -42,7 +43,7 @@ pub struct CallRecordsSet {
 
 impl CallRecordsSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.partition.iter().for_each(|partition| out.string("partition", partition));
+        self.customer.iter().for_each(|customer| out.string("partition", customer));
         out.word("message_days", self.retention.message_days);
         out.word("summary_days", self.retention.summary_days);
         self.size_bytes.iter().for_each(|bytes| out.word("size_bytes", bytes));
@@ -55,7 +56,8 @@ pub struct CallsRead {
     /// A server's name, or the address of a named system.
     pub system: String,
     /// The partition that owns it.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Whether the user reads SIP messages, and not only summaries.
     pub has_messages: bool,
 }
@@ -63,7 +65,7 @@ pub struct CallsRead {
 impl CallsRead {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("system", &self.system);
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("access", if self.has_messages { "messages" } else { "list" });
     }
 }

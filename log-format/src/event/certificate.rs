@@ -43,14 +43,15 @@ impl AcmeSet {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateNamesGiven {
     /// The customer.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The names; `*.example.com` stands for all below that domain.
     pub names: Vec<String>,
 }
 
 impl CertificateNamesGiven {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.strings("names", &self.names);
     }
 }

@@ -9,7 +9,8 @@ use crate::ids::{JobId, ServerId};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitsImposed {
     /// The customer's partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The server; `None`: every server of the partition.
     #[serde(rename = "vps")]
     pub server: Option<ServerId>,
@@ -21,7 +22,7 @@ pub struct LimitsImposed {
 
 impl LimitsImposed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.list("id", self.server.iter());
         out.list("limits", self.limits.iter().map(|limit| format!("{}/{limit}", limit.name())));
         out.list("grace_seconds", self.grace_seconds.iter());
@@ -71,7 +72,7 @@ impl ServerRemembered {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("vps", &self.profile.name);
         out.word("id", self.server);
-        out.string("partition", &self.profile.partition);
+        out.string("partition", &self.profile.customer);
     }
 }
 

@@ -82,21 +82,22 @@ pub struct KeptUser {
 
 /// The removal of a partition, which begins in the same entry, can be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionKept {
+pub struct CustomerKept {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// When its data is erased at the latest.
     pub until: Timestamp,
     /// At most [`Self::MAX_USERS`] of its users.
     pub users: Vec<KeptUser>,
 }
 
-impl PartitionKept {
+impl CustomerKept {
     /// The most users that come back with a partition.
     pub const MAX_USERS: usize = 512;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("until", self.until);
         out.word("users", self.users.len());
     }
@@ -104,18 +105,19 @@ impl PartitionKept {
 
 /// A removed partition begins to come back, or all that can is back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionUndeleted {
+pub struct CustomerUndeleted {
     /// Its name from now on.
-    pub partition: String,
-    /// The time of the entry with its [`PartitionKept`].
+    #[serde(rename = "partition")]
+    pub customer: String,
+    /// The time of the entry with its [`CustomerKept`].
     pub removed_at: Timestamp,
     /// Whether this is the end of its return.
     pub is_complete: bool,
 }
 
-impl PartitionUndeleted {
+impl CustomerUndeleted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("removed_at", self.removed_at);
         out.word("complete", self.is_complete);
     }
@@ -123,16 +125,16 @@ impl PartitionUndeleted {
 
 /// The removal of a partition cannot be undone any more, and its data is erased.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionPurged {
+pub struct CustomerPurged {
     /// The name that it had, which may be another customer's by now.
     pub former: String,
-    /// The time of the entry with its [`PartitionKept`].
+    /// The time of the entry with its [`CustomerKept`].
     pub removed_at: Timestamp,
     /// The reason.
     pub cause: PurgeCause,
 }
 
-impl PartitionPurged {
+impl CustomerPurged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("former", &self.former);
         out.word("removed_at", self.removed_at);

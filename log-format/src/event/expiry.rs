@@ -18,7 +18,7 @@ impl Kind {
                     | Self::AddressDenied
                     | Self::AddressDelisted
                     | Self::MessagesQueued
-                    | Self::PartitionDescribed
+                    | Self::CustomerDescribed
             )
     }
 
@@ -62,7 +62,7 @@ impl Event {
     /// What stays in the audit log of a person's change whose texts expire.
     pub(crate) fn lasting_copy(&self) -> Option<Self> {
         let Self::Compute(event) = self else { return None };
-        let ComputeEvent::PartitionDescribed(described) = &**event else { return None };
+        let ComputeEvent::CustomerDescribed(described) = &**event else { return None };
         described.masked().map(Self::from)
     }
 

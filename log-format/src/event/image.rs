@@ -9,7 +9,8 @@ use crate::ids::ImageId;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageOffer {
     /// The partitions with these names, sorted.
-    Partitions(Vec<String>),
+    #[serde(rename = "Partitions")]
+    Customers(Vec<String>),
     /// Every partition, also those that are added later.
     All,
 }
@@ -17,7 +18,7 @@ pub enum ImageOffer {
 impl ImageOffer {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         match self {
-            Self::Partitions(names) => out.strings("offered_to", names),
+            Self::Customers(names) => out.strings("offered_to", names),
             Self::All => out.word("offered_to", "all"),
         }
     }

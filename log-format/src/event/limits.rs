@@ -62,14 +62,15 @@ named! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotasSet {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The quotas that changed, each with its new amount; `None`: the default.
     pub quotas: Vec<(Resource, Option<u64>)>,
 }
 
 impl QuotasSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         let pair = |(resource, amount): &(Resource, Option<u64>)| match amount {
             Some(amount) => format!("{}/{amount}", resource.name()),
             None => format!("{}/default", resource.name()),

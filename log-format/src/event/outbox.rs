@@ -109,16 +109,20 @@ pub enum Topic {
     },
     /// The attack that begins the log entry, for the customer whose system it hit. This variant
     /// needs log format level 13.
-    PartitionAttack {
+    #[serde(rename = "PartitionAttack")]
+    CustomerAttack {
         /// The customer's partition.
-        partition: String,
+        #[serde(rename = "partition")]
+        customer: String,
         /// The blocked source, or else the victim. No second mail about it follows for an hour.
         group: IpAddr,
     },
     /// The attacks of one day on a customer's systems. This variant needs log format level 13.
-    PartitionSummary {
+    #[serde(rename = "PartitionSummary")]
+    CustomerSummary {
         /// The customer's partition.
-        partition: String,
+        #[serde(rename = "partition")]
+        customer: String,
         /// The day, counted from 1970-01-01.
         day: u32,
     },
@@ -127,15 +131,18 @@ pub enum Topic {
     #[serde(rename = "ForgottenLines")]
     StaleDevices {
         /// The customer's partition, or `system` for the systems without one.
-        partition: String,
+        #[serde(rename = "partition")]
+        customer: String,
         /// The mail names the accounts whose first note of a day came at this time or later.
         since: Timestamp,
     },
     /// The entry's first event, for a customer: those of its alerts that concern his servers, or the
     /// end of an outage. This variant needs log format level 16.
-    PartitionAlerts {
+    #[serde(rename = "PartitionAlerts")]
+    CustomerAlerts {
         /// The customer's partition.
-        partition: String,
+        #[serde(rename = "partition")]
+        customer: String,
     },
 }
 
@@ -157,12 +164,12 @@ named! {
 impl Topic {
     /// Whether it may hold the address of an attacker.
     pub const fn names_an_attacker(&self) -> bool {
-        matches!(self, Self::Attack { .. } | Self::PartitionAttack { .. })
+        matches!(self, Self::Attack { .. } | Self::CustomerAttack { .. })
     }
 
     /// Replaces that address by the unspecified one.
     pub const fn forget_attacker(&mut self) {
-        if let Self::Attack { group, .. } | Self::PartitionAttack { group, .. } = self {
+        if let Self::Attack { group, .. } | Self::CustomerAttack { group, .. } = self {
             *group = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
         }
     }
@@ -170,15 +177,15 @@ impl Topic {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
-            Self::Attack { .. } | Self::PartitionAttack { .. } => "attack",
-            Self::Summary { .. } | Self::PartitionSummary { .. } => "daily-summary",
+            Self::Attack { .. } | Self::CustomerAttack { .. } => "attack",
+            Self::Summary { .. } | Self::CustomerSummary { .. } => "daily-summary",
             Self::TokenCreated { .. } => "token-created",
             Self::TokenEnds { .. } => "token-ends",
             Self::Login { .. } => "login-details",
             Self::Security { .. } => "security-change",
             Self::ReplicationFailed { .. } => "replication-failed",
             Self::ReplicationRecovered { .. } => "replication-recovered",
-            Self::Alerts { .. } | Self::PartitionAlerts { .. } => "alert",
+            Self::Alerts { .. } | Self::CustomerAlerts { .. } => "alert",
             Self::Incident { .. }
             | Self::FirewallFailing { .. }
             | Self::Abuse { .. }

@@ -54,7 +54,7 @@ named! {
         /// Add, change and remove roles.
         RoleEdit = "role.edit",
         /// Add and remove partitions.
-        PartitionEdit = "partition.edit",
+        CustomerEdit = "partition.edit",
         /// See, create and revoke the API tokens of other users.
         TokenAdmin = "token.admin",
         /// See the audit log.
@@ -72,7 +72,8 @@ pub struct Role {
     /// Unique in the cluster.
     pub name: String,
     /// The partition that owns it; a role of `system` can be given in every partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Names of [`Privilege`]s, sorted.
     pub privileges: Vec<String>,
     /// Whether its users must set up a second factor before they do anything else.
@@ -81,9 +82,9 @@ pub struct Role {
 
 impl Role {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { name, partition, privileges, needs_second_factor } = self;
+        let Self { name, customer, privileges, needs_second_factor } = self;
         out.string("role", name);
-        out.string("partition", partition);
+        out.string("partition", customer);
         out.strings("privileges", privileges);
         out.word("needs_second_factor", needs_second_factor);
     }
@@ -125,28 +126,30 @@ impl RoleRemoved {
 
 /// A partition was added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionCreated {
+pub struct CustomerCreated {
     /// Its name.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
 }
 
-impl PartitionCreated {
+impl CustomerCreated {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { partition } = self;
-        out.string("partition", partition);
+        let Self { customer } = self;
+        out.string("partition", customer);
     }
 }
 
 /// An empty partition was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionRemoved {
+pub struct CustomerRemoved {
     /// Its name.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
 }
 
-impl PartitionRemoved {
+impl CustomerRemoved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { partition } = self;
-        out.string("partition", partition);
+        let Self { customer } = self;
+        out.string("partition", customer);
     }
 }

@@ -198,7 +198,8 @@ pub enum Selection {
     /// All servers, including those created later.
     All,
     /// The servers of the partition with this name.
-    Partition(String),
+    #[serde(rename = "Partition")]
+    Customer(String),
     /// The servers with these ids.
     Listed(Vec<ServerId>),
 }
@@ -252,7 +253,7 @@ impl ScheduleDefined {
         }
         match &schedule.selection {
             Selection::All => out.word("servers", "all"),
-            Selection::Partition(partition) => out.string("partition", partition),
+            Selection::Customer(customer) => out.string("partition", customer),
             Selection::Listed(servers) => out.list("servers", servers.iter()),
         }
         out.word("enabled", schedule.is_enabled);

@@ -59,7 +59,8 @@ pub struct ServerNetwork {
     /// The network's name, unique in the cluster and case-insensitive.
     pub name: String,
     /// The partition (tenant) that owns the network.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The network's address range.
     pub range: IpNet,
     /// The name of the Linux bridge to which the servers are attached.
@@ -86,9 +87,9 @@ pub struct NetworkDefined {
 
 impl NetworkDefined {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let ServerNetwork { name, partition, range, bridge, gateway, has_decoys } = &self.network;
+        let ServerNetwork { name, customer, range, bridge, gateway, has_decoys } = &self.network;
         out.string("name", name);
-        out.string("partition", partition);
+        out.string("partition", customer);
         out.word("range", range);
         out.string("bridge", bridge);
         out.word("gateway", gateway);
@@ -117,7 +118,8 @@ pub struct Subject {
     /// The server's name at the time of the event.
     pub name: String,
     /// The partition (tenant) that owns the server.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
 }
 
 impl Subject {

@@ -40,7 +40,8 @@ pub struct SourcePolicy {
     /// The host that receives and holds the copies.
     pub host: HostId,
     /// The partition that owns the copies, and the servers that are taken over.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The most bytes that the copies may take; `None`: what the pools can spare.
     pub quota_bytes: Option<u64>,
     /// For so many days the first recovery point of each day stays, whatever the source asks.
@@ -79,7 +80,7 @@ impl SiteDefined {
             SiteRole::Target(address) => out.string("address", address),
             SiteRole::Source(policy) => {
                 out.word("host", policy.host);
-                out.string("partition", &policy.partition);
+                out.string("partition", &policy.customer);
                 out.list("quota_bytes", policy.quota_bytes.iter());
                 out.word("keep_days", policy.keep_days);
                 out.list("invited_until", policy.invitation.iter().map(|(_, until)| until));

@@ -74,7 +74,8 @@ pub struct ServerSpec {
     /// The server's name, unique in the cluster.
     pub name: String,
     /// The partition (tenant) that owns the server.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Whether the server is a container or a virtual machine.
     pub engine: EngineKind,
     /// The template name or image path from which the server was first created.
@@ -135,7 +136,7 @@ impl ServerSpec {
     pub(super) fn list_fields_beside(&self, other: &Self, out: &mut Fields) {
         let primary = self.addresses().next();
         out.string("vps", &self.name);
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("engine", self.engine.name());
         out.string("origin", &self.origin);
         out.word("memory_bytes", self.memory_bytes);

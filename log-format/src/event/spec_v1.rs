@@ -24,7 +24,8 @@ struct Nic1 {
 #[derive(Deserialize)]
 struct ServerSpec1 {
     name: String,
-    partition: String,
+    #[serde(rename = "partition")]
+    customer: String,
     engine: EngineKind,
     origin: String,
     memory_bytes: u64,
@@ -69,7 +70,7 @@ impl From<ServerSpec1> for ServerSpec {
     fn from(old: ServerSpec1) -> Self {
         let ServerSpec1 {
             name,
-            partition,
+            customer,
             engine,
             origin,
             memory_bytes,
@@ -87,7 +88,7 @@ impl From<ServerSpec1> for ServerSpec {
         let (nics, options) = (Vec::from_iter(nic), Vec::new());
         Self {
             name,
-            partition,
+            customer,
             engine,
             origin,
             memory_bytes,

@@ -302,9 +302,9 @@ events! {
     /// Users, their rights and their requests.
     Account(AccountEvent) in Box {
         /// A partition was added.
-        0x0901 PartitionCreated(PartitionCreated), schema 1, Audit, level 2;
+        0x0901 CustomerCreated(CustomerCreated) as "PartitionCreated", schema 1, Audit, level 2;
         /// A partition was removed.
-        0x0902 PartitionRemoved(PartitionRemoved), schema 1, Audit, level 2;
+        0x0902 CustomerRemoved(CustomerRemoved) as "PartitionRemoved", schema 1, Audit, level 2;
         /// A custom role was added or changed.
         0x0903 RoleDefined(RoleDefined), schema 1, Audit, level 2;
         /// A custom role was removed.
@@ -340,9 +340,9 @@ events! {
         /// Audit records are kept for another time.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
         /// A partition was suspended, or is being removed.
-        0x0914 PartitionSuspended(PartitionSuspended), schema 1, Audit, level 13;
+        0x0914 CustomerSuspended(CustomerSuspended) as "PartitionSuspended", schema 1, Audit, level 13;
         /// A partition was resumed.
-        0x0915 PartitionResumed(PartitionResumed), schema 1, Audit, level 13;
+        0x0915 CustomerResumed(CustomerResumed) as "PartitionResumed", schema 1, Audit, level 13;
         /// Sessions were used, so they stay open on every host.
         0x0916 SessionsUsed(SessionsUsed), schema 1, Control, level 15;
         /// Routine and automatic blocks that earlier versions wrote expire, too.
@@ -517,15 +517,15 @@ events! {
         /// The cluster has the state that another one had backed up.
         0x0c3c StateRestored(StateRestored), schema 1, Audit, level 12;
         /// A partition allows or denies a network at its own systems.
-        0x0c3d PartitionListed(PartitionListed), schema 1, Audit, level 13;
+        0x0c3d CustomerListed(CustomerListed) as "PartitionListed", schema 1, Audit, level 13;
         /// A network was removed from a list of a partition.
-        0x0c3e PartitionDelisted(PartitionDelisted), schema 1, Audit, level 13;
+        0x0c3e CustomerDelisted(CustomerDelisted) as "PartitionDelisted", schema 1, Audit, level 13;
         /// A blocked address reaches the systems of one partition.
-        0x0c3f PartitionUnblocked(PartitionUnblocked), schema 1, Audit, level 13;
+        0x0c3f CustomerUnblocked(CustomerUnblocked) as "PartitionUnblocked", schema 1, Audit, level 13;
         /// The blocks of an address apply at a partition's systems again.
         0x0c40 UnblockEnded(UnblockEnded), schema 1, Control, level 13;
         /// A partition chose the countries that may reach its systems.
-        0x0c41 PartitionCountriesSet(PartitionCountriesSet), schema 1, Audit, level 13;
+        0x0c41 CustomerCountriesSet(CustomerCountriesSet) as "PartitionCountriesSet", schema 1, Audit, level 13;
         /// A network is offered to customers, or no longer.
         0x0c42 NetworkOffered(NetworkOffered), schema 1, Audit, level 13;
         /// What the servers of a host have used on one day.
@@ -579,7 +579,7 @@ events! {
         /// A user reads the calls of a telephone system.
         0x0c5b CallsRead(CallsRead), schema 1, Audit, level 16;
         /// A customer has another display name, contact or note.
-        0x0c5c PartitionDescribed(PartitionDescribed), schema 1, Audit, level 16;
+        0x0c5c CustomerDescribed(CustomerDescribed) as "PartitionDescribed", schema 1, Audit, level 16;
         /// A person has asked for the same work on many servers.
         0x0c5d BatchOrdered(BatchOrdered), schema 1, Audit, level 16;
         /// Turns of a batch have begun or ended.
@@ -617,11 +617,11 @@ events! {
         /// The deletion of a server cannot be undone any more.
         0x0c6e ServerPurged(ServerPurged) as "VpsPurged", schema 1, Audit, level 17;
         /// The removal of a partition can be undone for some days.
-        0x0c6f PartitionKept(PartitionKept), schema 1, Control, level 17;
+        0x0c6f CustomerKept(CustomerKept) as "PartitionKept", schema 1, Control, level 17;
         /// A removed partition comes back.
-        0x0c70 PartitionUndeleted(PartitionUndeleted), schema 1, Audit, level 17;
+        0x0c70 CustomerUndeleted(CustomerUndeleted) as "PartitionUndeleted", schema 1, Audit, level 17;
         /// The removal of a partition cannot be undone any more.
-        0x0c71 PartitionPurged(PartitionPurged), schema 1, Audit, level 17;
+        0x0c71 CustomerPurged(CustomerPurged) as "PartitionPurged", schema 1, Audit, level 17;
         /// A reinstalled machine has taken the place of the host that it was.
         0x0c72 HostReplaced(HostReplaced), schema 1, Audit, level 17;
         /// A server serves again after an outage.
@@ -637,7 +637,7 @@ events! {
         /// A host has learned more of its server's calls to foreign and premium numbers.
         0x0c78 CallBaselineLearned(CallBaselineLearned) as "CallHabitsLearned", schema 1, Control, level 17;
         /// The provider has chosen what toll fraud leads to at a customer.
-        0x0c79 PartitionTollsSet(PartitionTollsSet), schema 1, Audit, level 17;
+        0x0c79 CustomerTollsSet(CustomerTollsSet) as "PartitionTollsSet", schema 1, Audit, level 17;
         /// A batch runs a command in each of its servers.
         0x0c7a UpdateDefined(UpdateDefined), schema 1, Audit, level 17;
         /// A recovered cluster has a record of the lost one's audit log.

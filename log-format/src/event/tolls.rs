@@ -160,14 +160,15 @@ impl DiallingLearned {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HomeCountrySet {
     /// The customer; `None`: the cluster.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     /// The country; `None` removes it.
     pub country: Option<Country>,
 }
 
 impl HomeCountrySet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.partition.iter().for_each(|partition| out.string("partition", partition));
+        self.customer.iter().for_each(|customer| out.string("partition", customer));
         out.list("country", self.country.iter());
     }
 }
@@ -254,18 +255,20 @@ impl CallBaselineLearned {
 
 /// The provider has chosen what toll fraud leads to at a customer.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct PartitionTollsSet {
+#[serde(rename = "PartitionTollsSet")]
+pub struct CustomerTollsSet {
     /// The customer.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The mode of the rule `account-fraud`; `None`: the cluster's.
     pub mode: Option<RuleMode>,
     /// The countries that all his servers may always call.
     pub always_call: AlwaysCalled,
 }
 
-impl PartitionTollsSet {
+impl CustomerTollsSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("mode", self.mode.map_or("cluster", RuleMode::name));
         out.list("always_call", self.always_call.0.iter());
     }

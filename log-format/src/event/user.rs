@@ -17,16 +17,17 @@ pub struct Person {
     /// First and last name at that time; may be empty.
     pub name: String,
     /// The partitions at that time; empty: all.
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
 }
 
 impl Person {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { id, email, name, partitions } = self;
+        let Self { id, email, name, customers } = self;
         out.word("user", id);
         out.string("email", email);
         out.string("name", name);
-        out.strings("partitions", partitions);
+        out.strings("partitions", customers);
     }
 }
 
@@ -52,7 +53,8 @@ pub struct Profile {
     /// The name of the role.
     pub role: String,
     /// Where the role applies, sorted; empty: in all partitions.
-    pub partitions: Vec<String>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<String>,
     /// May be empty.
     pub first_name: String,
     /// May be empty.
@@ -67,21 +69,21 @@ impl Profile {
     /// The user with this profile, as events name them.
     pub fn person(&self, id: UserId) -> Person {
         let name = format!("{} {}", self.first_name, self.last_name).trim().to_owned();
-        Person { id, email: self.email.clone(), name, partitions: self.partitions.clone() }
+        Person { id, email: self.email.clone(), name, customers: self.customers.clone() }
     }
 
     /// Whether another profile signs in or may act differently; names and phones do not count.
     pub fn differs_in_access(&self, other: &Self) -> bool {
-        (&self.email, self.status, &self.role, &self.partitions)
-            != (&other.email, other.status, &other.role, &other.partitions)
+        (&self.email, self.status, &self.role, &self.customers)
+            != (&other.email, other.status, &other.role, &other.customers)
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { email, status, role, partitions, first_name, last_name, phone, fax } = self;
+        let Self { email, status, role, customers, first_name, last_name, phone, fax } = self;
         out.string("email", email);
         out.word("status", status.name());
         out.string("role", role);
-        out.strings("partitions", partitions);
+        out.strings("partitions", customers);
         out.string("first_name", first_name);
         out.string("last_name", last_name);
         out.string("phone", phone);

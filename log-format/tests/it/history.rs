@@ -10,7 +10,7 @@ use log_format::disk::{Disk, DiskFile, Fault, MemoryDisk, Operation};
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     Actor, ChapterEvent, ChapterSealed, Class, Event, HostEvent, HostKeyAnnounced, OldEventsExpire,
-    PartitionDescribed, RetentionCut, SealWitnessed, SpentPointsRemoved,
+    CustomerDescribed, RetentionCut, SealWitnessed, SpentPointsRemoved,
 };
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, Level, LogIndex, Salt, Term};
@@ -213,7 +213,7 @@ fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
 
 #[test]
 fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
-    let described = PartitionDescribed { contact: "Ana Ruiz".to_owned(), ..PartitionDescribed::default() };
+    let described = CustomerDescribed { contact: "Ana Ruiz".to_owned(), ..CustomerDescribed::default() };
     let stored = |level| {
         let when = (Level::new(level), Timestamp::ZERO);
         let events = Recorded::all(vec![described.clone().into()], when, &mut || Salt::new([7; 16]));

@@ -186,9 +186,9 @@ fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert>
 /// Servers of different customers may never have needed each other.
 fn split(shown: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
     let mut running = Vec::from_iter(shown.compute.servers_on(network).filter(|server| server.is_on));
-    running.sort_by_key(|server| (&server.profile.partition, server.place.host));
+    running.sort_by_key(|server| (&server.profile.customer, server.place.host));
     let is_parted = |[one, other]: &&[&Server; 2]| {
-        one.profile.partition == other.profile.partition && one.place.host != other.place.host
+        one.profile.customer == other.profile.customer && one.place.host != other.place.host
     };
     let [one, other] = running.array_windows().find(is_parted)?;
     let text = format!(

@@ -9,7 +9,7 @@ use log_format::envelope::{Envelope, EnvelopeError};
 use log_format::event::{ComputeEvent, Event, RecordCarried};
 use log_format::time::Timestamp;
 
-use super::record::partitions;
+use super::record::customers;
 use super::who::Author;
 use crate::action::main_event;
 use crate::decide::Accounts;
@@ -49,8 +49,8 @@ impl Carried {
         })?;
         let main = main_event(&carried.envelope)?;
         let at = carried.time_for_readers(recovered_at);
-        let is_present = |name: &String| accounts.has_partition(name) && accounts.partition_since(name) <= at;
-        let named = partitions(&carried.envelope, main, &Author::of(&carried.envelope, main));
+        let is_present = |name: &String| accounts.has_customer(name) && accounts.customer_since(name) <= at;
+        let named = customers(&carried.envelope, main, &Author::of(&carried.envelope, main));
         carried.is_of_present_customers = named.iter().all(is_present);
         Some(carried)
     }

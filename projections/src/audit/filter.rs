@@ -11,7 +11,7 @@ use log_format::readers::Audience;
 use log_format::time::Timestamp;
 
 use super::carried::Carried;
-use super::record::{Outcome, Record, partitions};
+use super::record::{Outcome, Record, customers};
 use super::who::{Author, Who, WhoKind};
 use crate::action::{events, main_event, network};
 use crate::address::canonical_network;
@@ -51,18 +51,18 @@ pub struct Reader(BTreeMap<String, Timestamp>);
 impl Reader {
     /// `None` if the rights reach all partitions.
     pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
-        let own = accounts.partitions().filter(|name| rights.reaches(name));
-        let own = own.map(|name| (name.to_owned(), accounts.partition_since(name)));
+        let own = accounts.customers().filter(|name| rights.reaches(name));
+        let own = own.map(|name| (name.to_owned(), accounts.customer_since(name)));
         (!rights.reaches_all()).then(|| Self(own.collect()))
     }
 
-    pub(super) fn partitions(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn customers(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
-    fn sees(&self, partitions: &[String], at: Timestamp) -> bool {
+    fn sees(&self, customers: &[String], at: Timestamp) -> bool {
         let has = |name| self.0.get(name).is_some_and(|since| *since <= at);
-        !partitions.is_empty() && partitions.iter().all(has)
+        !customers.is_empty() && customers.iter().all(has)
     }
 }
 
@@ -112,8 +112,8 @@ impl Filter {
             };
             // They may be handed to him, and he does not learn that the provider keeps a note.
             let mut named = named_customers(main).peekable();
-            partitions(envelope, main, &author) == [name.as_str()]
-                || (main.kind() != Kind::PartitionDescribed
+            customers(envelope, main, &author) == [name.as_str()]
+                || (main.kind() != Kind::CustomerDescribed
                     && named.peek().is_some()
                     && named.all(|own| own == name))
         };
@@ -123,7 +123,7 @@ impl Filter {
             && self
                 .reader
                 .as_ref()
-                .is_none_or(|reader| reader.sees(&partitions(envelope, main, &author), time_for_readers))
+                .is_none_or(|reader| reader.sees(&customers(envelope, main, &author), time_for_readers))
             && self.result.is_none_or(|result| result == Outcome::of(main))
             && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
     }

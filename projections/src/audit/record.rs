@@ -16,7 +16,7 @@ use super::change::Change;
 use super::values::Values;
 use super::who::{Author, Who};
 use crate::action::{
-    ONE_TIME_PASSWORD, Target, account, action, events, is_audited, mail, main_event, partition_of_server,
+    ONE_TIME_PASSWORD, Target, account, action, events, is_audited, mail, main_event, customer_of_server,
     targets,
 };
 use crate::decide::SYSTEM;
@@ -49,7 +49,7 @@ pub struct Record {
     /// The request to the API.
     pub request: Option<Request>,
     /// A reader needs all of these partitions; empty: all that there are.
-    pub partitions: Vec<String>,
+    pub customers: Vec<String>,
     /// What it is about.
     pub targets: Vec<Target>,
     /// What changed.
@@ -151,7 +151,7 @@ impl Record {
             actor: author.who(),
             source: author.source.map(|source| source.to_string()),
             request: author.caller.and_then(|caller| caller.request.as_deref()).map(Request::of),
-            partitions: partitions(envelope, main, &author),
+            customers: customers(envelope, main, &author),
             targets: targets.collect(),
             changes: Vec::new(),
             result: Outcome::of(main),
@@ -174,7 +174,7 @@ impl Record {
     pub fn of_earlier_version(mut self) -> Self {
         match self.action {
             ONE_TIME_PASSWORD => self.action = "request.run",
-            "vps.forward" => self.partitions = vec![SYSTEM.to_owned()],
+            "vps.forward" => self.customers = vec![SYSTEM.to_owned()],
             "partition.set-quotas" | "readiness.set-defaults" => {
                 self.changes.iter_mut().for_each(|change| change.before = None);
             }
@@ -241,9 +241,9 @@ fn changes(seq: LogIndex, told: &[&Event], values: &Values) -> Vec<Change> {
 }
 
 /// The partitions of an entry's record, which tells of all its changes.
-pub(super) fn partitions(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
+pub(super) fn customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
     let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
-    if is_request && tells_more_than_main(envelope) { Vec::new() } else { partitions_of(main, author) }
+    if is_request && tells_more_than_main(envelope) { Vec::new() } else { customers_of(main, author) }
 }
 
 /// Whether a request has a part that the customer of its main change must not read: the provider's
@@ -254,15 +254,15 @@ fn tells_more_than_main(envelope: &Envelope) -> bool {
         let Event::Compute(event) = event else { return false };
         if let log_format::event::ComputeEvent::ServerChanged(changed) = &**event {
             let was_changed = !changed_servers.insert(changed.server);
-            return was_changed && changed.before.partition != changed.after.partition;
+            return was_changed && changed.before.customer != changed.after.customer;
         }
-        event.kind() == Kind::PartitionDescribed
+        event.kind() == Kind::CustomerDescribed
     })
 }
 
 /// The partitions of what was changed. A request that changed nothing belongs to its user's.
-fn partitions_of(main: &Event, author: &Author<'_>) -> Vec<String> {
-    let of_author = || author.user.map(|user| user.partitions.clone()).unwrap_or_default();
+fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
+    let of_author = || author.user.map(|user| user.customers.clone()).unwrap_or_default();
     let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
         true => Vec::new(),
         false => one.iter().chain(other).cloned().collect::<BTreeSet<_>>().into_iter().collect(),
@@ -271,14 +271,14 @@ fn partitions_of(main: &Event, author: &Author<'_>) -> Vec<String> {
         MailEvent::Chosen(MailChosen { user, .. }) | MailEvent::LoginOrdered(LoginMailOrdered { user, .. }),
     ) = mail(main)
     {
-        return user.partitions.clone();
+        return user.customers.clone();
     }
     // A customer does not learn that the provider keeps a note about him.
-    if main.kind() == Kind::PartitionDescribed {
+    if main.kind() == Kind::CustomerDescribed {
         return Vec::new();
     }
-    if let Some(partition) = partition_of_server(main) {
-        return vec![partition.clone()];
+    if let Some(customer) = customer_of_server(main) {
+        return vec![customer.clone()];
     }
     let Some(event) = account(main) else {
         let is_personal = matches!(
@@ -292,26 +292,26 @@ fn partitions_of(main: &Event, author: &Author<'_>) -> Vec<String> {
         return if is_personal { of_author() } else { vec![SYSTEM.to_owned()] };
     };
     match event {
-        AccountEvent::PartitionCreated(event) => vec![event.partition.clone()],
-        AccountEvent::PartitionRemoved(event) => vec![event.partition.clone()],
-        AccountEvent::PartitionSuspended(event) => vec![event.partition.clone()],
-        AccountEvent::PartitionResumed(event) => vec![event.partition.clone()],
+        AccountEvent::CustomerCreated(event) => vec![event.customer.clone()],
+        AccountEvent::CustomerRemoved(event) => vec![event.customer.clone()],
+        AccountEvent::CustomerSuspended(event) => vec![event.customer.clone()],
+        AccountEvent::CustomerResumed(event) => vec![event.customer.clone()],
         AccountEvent::RoleDefined(event) => {
             let before = event.before.as_ref().unwrap_or(&event.role);
-            both(std::slice::from_ref(&before.partition), std::slice::from_ref(&event.role.partition))
+            both(std::slice::from_ref(&before.customer), std::slice::from_ref(&event.role.customer))
         }
-        AccountEvent::RoleRemoved(event) => vec![event.role.partition.clone()],
-        AccountEvent::UserCreated(event) => event.profile.partitions.clone(),
-        AccountEvent::UserChanged(event) => both(&event.before.partitions, &event.after.partitions),
-        AccountEvent::UserRemoved(event) => event.user.partitions.clone(),
-        AccountEvent::PasswordLinkIssued(event) => event.user.partitions.clone(),
-        AccountEvent::PasswordSet(event) => event.user.partitions.clone(),
-        AccountEvent::TotpEnrolled(event) => event.user.partitions.clone(),
-        AccountEvent::TotpRemoved(event) => event.user.partitions.clone(),
-        AccountEvent::TotpFailed(event) => event.user.partitions.clone(),
-        AccountEvent::UserSignedIn(event) => event.user.partitions.clone(),
-        AccountEvent::ApiTokenCreated(event) => event.user.partitions.clone(),
-        AccountEvent::ApiTokensRevoked(event) => event.user.partitions.clone(),
+        AccountEvent::RoleRemoved(event) => vec![event.role.customer.clone()],
+        AccountEvent::UserCreated(event) => event.profile.customers.clone(),
+        AccountEvent::UserChanged(event) => both(&event.before.customers, &event.after.customers),
+        AccountEvent::UserRemoved(event) => event.user.customers.clone(),
+        AccountEvent::PasswordLinkIssued(event) => event.user.customers.clone(),
+        AccountEvent::PasswordSet(event) => event.user.customers.clone(),
+        AccountEvent::TotpEnrolled(event) => event.user.customers.clone(),
+        AccountEvent::TotpRemoved(event) => event.user.customers.clone(),
+        AccountEvent::TotpFailed(event) => event.user.customers.clone(),
+        AccountEvent::UserSignedIn(event) => event.user.customers.clone(),
+        AccountEvent::ApiTokenCreated(event) => event.user.customers.clone(),
+        AccountEvent::ApiTokensRevoked(event) => event.user.customers.clone(),
         AccountEvent::CallerIdentified(_) | AccountEvent::RequestNoted(_) => of_author(),
         AccountEvent::ApiTokensUsed(_)
         | AccountEvent::SessionsUsed(_)

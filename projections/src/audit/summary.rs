@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::carried::original;
 use super::filter::{Filter, SearchTerm, names, networks};
-use super::record::{Outcome, partitions};
+use super::record::{Outcome, customers};
 use super::who::{Author, WhoKind};
 use crate::action::main_event;
 
@@ -26,7 +26,7 @@ enum Key<'a> {
     NotAutomatic,
     Result(&'a str),
     User(&'a str),
-    Partition(&'a str),
+    Customer(&'a str),
     Network(IpNet),
 }
 
@@ -55,7 +55,7 @@ impl Summary {
             hashes.extend((author.kind != WhoKind::System).then_some(Key::NotAutomatic).map(hash));
             hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
             // A reader needs all partitions of a record, so the first one is enough.
-            hashes.extend(partitions(envelope, main, &author).first().map(|name| hash(Key::Partition(name))));
+            hashes.extend(customers(envelope, main, &author).first().map(|name| hash(Key::Customer(name))));
             for network in networks(envelope, &author) {
                 lengths.insert(network.prefix_len());
                 hashes.insert(hash(Key::Network(network.trunc())));
@@ -87,7 +87,7 @@ impl Summary {
             && filter
                 .reader
                 .as_ref()
-                .is_none_or(|reader| reader.partitions().any(|name| self.may_have(Key::Partition(name))))
+                .is_none_or(|reader| reader.customers().any(|name| self.may_have(Key::Customer(name))))
             && filter.result.is_none_or(|result| self.may_have(Key::Result(result.name())))
             && filter.user.as_ref().is_none_or(|user| self.may_have(Key::User(user)))
     }

@@ -33,10 +33,10 @@ fn an_unblock_by_token_names_the_token_and_its_owner() {
         token_name: Some("night\\u000ashift".into()),
     };
     assert_eq!((record.action, record.actor), ("address.unblock", expected));
-    assert_eq!((record.source.unwrap(), record.partitions), ("10.0.0.7".into(), vec!["system".into()]));
+    assert_eq!((record.source.unwrap(), record.customers), ("10.0.0.7".into(), vec!["system".into()]));
     assert_eq!(record.targets, [Target { kind: "address", name: "198.18.0.1".into() }]);
     let idle = last_record(vec![asked]);
-    assert_eq!((idle.action, idle.partitions), ("request.no-change", person().partitions));
+    assert_eq!((idle.action, idle.customers), ("request.no-change", person().customers));
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn changes_have_the_value_before() {
     let unnamed = Event::from(EndpointUnnamed { network, by: ada() });
     let role = |privilege: &str| Role {
         name: "desk".into(),
-        partition: "acme".into(),
+        customer: "acme".into(),
         privileges: vec![privilege.into()],
         needs_second_factor: false,
     };
@@ -76,12 +76,12 @@ fn changes_have_the_value_before() {
 }
 
 #[test]
-fn a_suspension_names_its_record_and_a_move_needs_both_partitions() {
-    let after = Profile { status: UserStatus::Suspended, partitions: vec!["zeta".into()], ..profile() };
+fn a_suspension_names_its_record_and_a_move_needs_both_customers() {
+    let after = Profile { status: UserStatus::Suspended, customers: vec!["zeta".into()], ..profile() };
     let changed = UserChanged { user: person().id, before: Box::new(profile()), after: Box::new(after) };
     let revoked = ApiTokensRevoked { user: person(), tokens: vec![ApiTokenId::parse("Ab12Cd34").unwrap()] };
     let record = last_record(vec![vec![revoked.into(), changed.into()]]);
-    assert_eq!((record.action, record.partitions.join(" ")), ("user.suspend", "acme zeta".into()));
+    assert_eq!((record.action, record.customers.join(" ")), ("user.suspend", "acme zeta".into()));
     assert_eq!(changes(&record), "status active>suspended; partitions acme>zeta");
     let targets: Vec<&str> = record.targets.iter().map(|target| target.name.as_str()).collect();
     assert_eq!(targets, ["ada@example.net", "Ab12Cd34"]);
@@ -161,9 +161,9 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
 }
 
 #[test]
-fn a_quiet_customer_reads_no_chapter_of_other_partitions() {
+fn a_quiet_customer_reads_no_chapter_of_others() {
     let (mut log, mut index) = (Sparse::of(40), Index::default());
-    let created = PartitionCreated { partition: "acme".into() };
+    let created = CustomerCreated { customer: "acme".into() };
     let mut accounts = Accounts::default();
     accounts.evolve(&AccountEvent::from(created.clone()), Timestamp::ZERO);
     let credential = Credential {
@@ -292,7 +292,7 @@ fn ada() -> Actor {
 
 fn profile() -> Profile {
     let (email, first_name, last_name) = ("ada@example.net".into(), "Ada".into(), "Lovelace".into());
-    Profile { email, first_name, last_name, partitions: vec!["acme".into()], ..Profile::default() }
+    Profile { email, first_name, last_name, customers: vec!["acme".into()], ..Profile::default() }
 }
 
 fn person() -> Person {

@@ -55,7 +55,7 @@ impl Values {
         let envelope = original(envelope);
         // A removal ends the quotas of a customer.
         let noted =
-            events(&envelope).filter(|event| is_followed(event) || event.kind() == Kind::PartitionRemoved);
+            events(&envelope).filter(|event| is_followed(event) || event.kind() == Kind::CustomerRemoved);
         noted.for_each(|event| self.note_event(index, event));
     }
 

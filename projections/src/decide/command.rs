@@ -9,7 +9,7 @@ use log_format::event::{
     ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole,
     HostSwitched, HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
-    PartitionRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
+    CustomerRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
     SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, KnownSourceRemoved, StateSaved, Text, UrlSealed,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
@@ -112,7 +112,7 @@ impl From<CommandBody> for Part {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandBody {
     /// Record an observation of a sensor. It is a fact and never refused; strikes beyond
-    /// [`StrikesCounted::MAX_DELTAS`](log_format::event::StrikesCounted::MAX_DELTAS) are cut off.
+    /// [`AuthFailuresCounted::MAX_DELTAS`](log_format::event::StrikesCounted::MAX_DELTAS) are cut off.
     Observe(AttackEvent),
     /// Block an address for a time.
     BlockAddress {
@@ -462,7 +462,7 @@ impl CommandBody {
                     AccountEvent::ApiTokensUsed(_)
                         | AccountEvent::SessionsUsed(_)
                         | AccountEvent::RequestNoted(_)
-                        | AccountEvent::PartitionCreated(_)
+                        | AccountEvent::CustomerCreated(_)
                         | AccountEvent::UserCreated(_)
                         | AccountEvent::ApiTokenCreated(_)
                 ) =>
@@ -654,11 +654,11 @@ impl Command {
         now: Times,
     ) -> Result<Vec<Event>, Rejection> {
         let mut events = model.accounts.decide(&model.sessions, &self.by, wanted.clone(), now.clock)?;
-        if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = wanted {
-            if let Some(what) = model.compute.use_of(&partition) {
-                return Err(Refused::InUse(partition, what).into());
+        if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = wanted {
+            if let Some(what) = model.compute.use_of(&customer) {
+                return Err(Refused::InUse(customer, what).into());
             }
-            events.splice(..0, super::compute::keep_partition(model, &partition, now.clock)?);
+            events.splice(..0, super::compute::keep_customer(model, &customer, now.clock)?);
         }
         super::compute::check_account_quotas(model, &events).map(|()| events).map_err(Rejection::from)
     }

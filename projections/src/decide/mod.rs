@@ -43,7 +43,7 @@ use log_format::time::Timestamp;
 pub use access::accounts::{Accounts, ApiToken, Totp, User};
 pub use access::api_tokens::MAX_API_TOKENS;
 pub use access::explain::{AccessFinding, AccessQuestion};
-pub use access::reach::{Rights, customer_partitions};
+pub use access::reach::{Rights, rate_limited_customers};
 pub use access::refused::{Refused, Unprobed, quoted};
 pub use access::rights::Caller;
 pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, OF_OWN_SYSTEMS, SYSTEM, is_built_in};

@@ -130,7 +130,7 @@ impl Model {
                 | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
                 Event::Compute(event) => {
                     // Else the next strike would end the unblock.
-                    if let log_format::event::ComputeEvent::PartitionUnblocked(unblocked) = &**event {
+                    if let log_format::event::ComputeEvent::CustomerUnblocked(unblocked) = &**event {
                         self.auth_failures.forget(unblocked.source);
                     }
                 }

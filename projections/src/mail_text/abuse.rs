@@ -126,7 +126,7 @@ impl Writer<'_> {
         );
         self.new_mail("Server Probably Broken Into", entry.accepted_at, lead)
             .with_subject_detail(&format!("{source} to {victim}"))
-            .fact("Customer", server.map(|spec| visible(&spec.partition)).unwrap_or_default())
+            .fact("Customer", server.map(|spec| visible(&spec.customer)).unwrap_or_default())
             .fact("Target", victim.to_string())
             .fact("Reason", format!("It {}", describe_attack(*rule, *count)))
             .fact("User Agent", user_agent.visible())

@@ -106,7 +106,7 @@ impl Writer<'_> {
             .fact("Console", self.console)
             .fact("E-mail", visible(&person.email))
             .fact("Role", user.map(|user| user.profile.role.clone()).unwrap_or_default())
-            .fact("Customers", partitions(&person.partitions));
+            .fact("Customers", customers(&person.customers));
         let Some(secret) = link else {
             let note = "Your administrator gives you the password. It is never sent by mail.";
             return mail.note(note).link("Sign in", self.url("/"));
@@ -142,9 +142,9 @@ fn with_changes(mail: RenderedMail, UserChanged { before, after, .. }: &UserChan
     mail.fact("E-mail", changed(|profile| visible(&profile.email)))
         .fact("Status", changed(|profile| profile.status.name().to_owned()))
         .fact("Role", changed(|profile| profile.role.clone()))
-        .fact("Customers", changed(|profile| partitions(&profile.partitions)))
+        .fact("Customers", changed(|profile| customers(&profile.customers)))
 }
 
-fn partitions(names: &[String]) -> String {
+fn customers(names: &[String]) -> String {
     if names.is_empty() { "all".to_owned() } else { names.join(", ") }
 }

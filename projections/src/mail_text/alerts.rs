@@ -24,7 +24,7 @@ impl Writer<'_> {
     pub(super) fn alerts_for_customer(
         &self,
         event: &Event,
-        partition: &str,
+        customer: &str,
         at: Timestamp,
     ) -> Option<RenderedMail> {
         if let Event::Compute(event) = event {
@@ -33,7 +33,7 @@ impl Writer<'_> {
         }
         let (alerts, is_over) = alerts_in(event)?;
         let own = alerts.iter().cloned().filter_map(|mut alert| {
-            alert.servers.retain(|server| server.partition == partition);
+            alert.servers.retain(|server| server.customer == customer);
             (!alert.servers.is_empty()).then_some(alert)
         });
         let (of_servers, of_hosts): (Vec<_>, Vec<_>) =
@@ -68,7 +68,7 @@ impl Writer<'_> {
         }
         let customer = first.servers.first().filter(|_| first.subject.kind == SubjectKind::Server);
         mail = mail
-            .fact("Customer", customer.map(|server| visible(&server.partition)).unwrap_or_default())
+            .fact("Customer", customer.map(|server| visible(&server.customer)).unwrap_or_default())
             .fact("Host", first.host.map(|host| self.host_name(host)).unwrap_or_default())
             .fact("Since", self.calendar.describe(first.since))
             .fact("What to do", if is_over { String::new() } else { plain(&first.remedy) })
@@ -103,7 +103,7 @@ impl Writer<'_> {
         let cells = |row: &Affected<'_>| {
             [
                 visible(&row.server.name),
-                visible(&row.server.partition),
+                visible(&row.server.customer),
                 row.outcome.map_or("is deleted", |outcome| outcome.describe(1)).to_owned(),
                 row.outcome.and_then(FailoverOutcome::target).map(|host| self.host_name(host)).unwrap_or_default(),
                 row.point_age.map(|age| format_seconds(age.as_secs())).unwrap_or_default(),

@@ -190,7 +190,7 @@ fn server_text(server: &Server) -> String {
     format!(
         "Virtual server {} of the customer {}",
         visible(&server.profile.name),
-        visible(&server.profile.partition)
+        visible(&server.profile.customer)
     )
 }
 

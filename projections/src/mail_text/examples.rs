@@ -41,7 +41,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A failover that has just ended.
 fn outage(now: Timestamp) -> OutageRecord {
-    let subject = Subject { id: ServerId::default(), name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let subject = Subject { id: ServerId::default(), name: "pbx1".to_owned(), customer: "acme".to_owned() };
     let [from, copied] = [28, 106].map(|seconds| now.before(Duration::from_secs(seconds)));
     let (host, cause, lost_since) = (Default::default(), OutageCause::HostDown, Some(copied));
     let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
@@ -57,7 +57,7 @@ impl Writer<'_> {
     /// The example with one of the names in [`EXAMPLES`].
     pub fn example(&self, name: &str, now: Timestamp) -> Option<RenderedMail> {
         let [email, person] = ["ana@example.net", "Ana Example"].map(str::to_owned);
-        let user = Person { id: UserId::default(), email, name: person, partitions: Vec::new() };
+        let user = Person { id: UserId::default(), email, name: person, customers: Vec::new() };
         let (token, token_name) = (ApiTokenId::parse("Ex4mple7")?, "monitoring");
         let [server, target, reason] =
             ["pbx1", "offsite", "the target has no space left"].map(|text| Text::new(text.as_bytes()));
@@ -162,10 +162,10 @@ fn day_of_attacks() -> DayOfAttacks {
 }
 
 fn dead_host(now: Timestamp) -> Alert {
-    let server = |(name, partition): (&str, &str)| Subject {
+    let server = |(name, customer): (&str, &str)| Subject {
         id: ServerId::default(),
         name: name.to_owned(),
-        partition: partition.to_owned(),
+        customer: customer.to_owned(),
     };
     let remedy = "if it stays down, `palisade server takeover NAME --to HOST` starts a server from its newest recovery point";
     let about = AlertTarget::named(SubjectKind::Host, "2", "proc2");

@@ -77,9 +77,9 @@ impl<'a> Writer<'a> {
                 let mail = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
                 Some(if *is_last { mail.note(attack::RATE_LIMIT_NOTE) } else { mail })
             }
-            Topic::PartitionAttack { .. } => self.attack_for_customer(entry?),
-            Topic::PartitionSummary { partition, day } => Some(
-                self.summary(Day(*day), context.attacks.as_ref()?, at).fact("Customer", visible(partition)),
+            Topic::CustomerAttack { .. } => self.attack_for_customer(entry?),
+            Topic::CustomerSummary { customer, day } => Some(
+                self.summary(Day(*day), context.attacks.as_ref()?, at).fact("Customer", visible(customer)),
             ),
             Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
             Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends((*token, name), *until, at)),
@@ -103,8 +103,8 @@ impl<'a> Writer<'a> {
                 cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system))
             }
             Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
-            Topic::PartitionAlerts { partition } => self.alerts_for_customer(cause(&0)?.1, partition, at),
-            Topic::StaleDevices { partition, since } => self.stale_devices(partition, *since, at),
+            Topic::CustomerAlerts { customer } => self.alerts_for_customer(cause(&0)?.1, customer, at),
+            Topic::StaleDevices { customer, since } => self.stale_devices(customer, *since, at),
             Topic::FirewallFailing { .. } => None,
         }
     }

@@ -98,7 +98,7 @@ impl Writer<'_> {
         let cells = |record: &&OutageRecord| {
             [
                 visible(&record.outage.subject.name),
-                visible(&record.outage.subject.partition),
+                visible(&record.outage.subject.customer),
                 record
                     .until
                     .map_or("still down".to_owned(), |_| format_seconds(record.length(at).as_secs())),

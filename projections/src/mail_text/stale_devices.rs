@@ -14,19 +14,19 @@ impl Writer<'_> {
     /// notes are gone.
     pub(super) fn stale_devices(
         &self,
-        partition: &str,
+        customer: &str,
         since: Timestamp,
         at: Timestamp,
     ) -> Option<RenderedMail> {
         let devices = Vec::from_iter(
-            self.views.first_devices_of_day(since, at).filter(|line| line.partition == partition),
+            self.views.first_devices_of_day(since, at).filter(|line| line.customer == customer),
         );
         let first = devices.first()?;
         let accounts = counted(devices.len() as u64, "account");
         let lead = format!("Phones or other devices keep trying {accounts} with a password that is refused.");
-        let (customer, link) = match partition {
+        let (customer, link) = match customer {
             SYSTEM => (String::new(), self.url(&format!("/ip/{}", first.source))),
-            _ => (visible(partition), self.url("/protection")),
+            _ => (visible(customer), self.url("/protection")),
         };
         let mail = self
             .new_mail("Devices With Stale Credentials", at, lead)
@@ -45,9 +45,9 @@ impl Writer<'_> {
     }
 
     fn stale_device_text(&self, line: &StaleDevice<'_>) -> String {
-        let StaleDevice { partition, account, source, system, user_agent, .. } = *line;
+        let StaleDevice { customer, account, source, system, user_agent, .. } = *line;
         // The provider's name for a system is not for its customer.
-        let system = if partition == SYSTEM { self.system_label(system) } else { system.to_string() };
+        let system = if customer == SYSTEM { self.system_label(system) } else { system.to_string() };
         let agent =
             if user_agent.is_empty() { String::new() } else { format!(" ({})", user_agent.visible()) };
         format!("{} at {system}, from {source}{agent}", account.visible())

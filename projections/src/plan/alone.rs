@@ -53,7 +53,7 @@ pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Re
 fn settings_of(definition: &RunConfig) -> ServerSpec {
     ServerSpec {
         name: definition.name.clone(),
-        partition: SYSTEM.to_owned(),
+        customer: SYSTEM.to_owned(),
         engine: definition.engine,
         origin: "run-alone".to_owned(),
         memory_bytes: definition.memory_bytes,

@@ -27,7 +27,7 @@ use log_format::time::Timestamp;
 
 pub use self::at_systems::{AtSystem, Sparing, SystemBlocks};
 pub use self::pairs::MAX_PAIRS;
-use super::partitions::{self, PartitionRules, PartitionsChange};
+use super::customers::{self, CustomerRules, CustomersChange};
 use crate::block_table::{network_of, networks_from};
 use crate::decide::precedence::names_one_address;
 use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
@@ -56,7 +56,7 @@ pub struct FirewallPlan {
     /// Never blocked: the cluster's own hosts.
     pub never_block: BTreeSet<IpNet>,
     /// What partitions have decided for their own systems.
-    pub partitions: Vec<PartitionRules>,
+    pub customers: Vec<CustomerRules>,
     /// The cluster's settings for this host's kernel.
     pub settings: KernelSettings,
 }
@@ -158,7 +158,7 @@ pub struct FirewallChange {
     /// The whole never-block list, if it changed.
     pub never_block: Option<BTreeSet<IpNet>>,
     /// What has changed of the partitions' rules. [`FirewallPlan::apply`] cannot follow it.
-    pub partitions: PartitionsChange,
+    pub customers: CustomersChange,
     /// The settings, if they changed.
     pub settings: Option<KernelSettings>,
 }
@@ -182,10 +182,10 @@ impl FirewallChange {
             spared,
             allowed,
             never_block,
-            partitions,
+            customers,
             settings,
         } = later;
-        self.partitions.merge(partitions);
+        self.customers.merge(customers);
         self.addresses.extend(addresses);
         self.port_blocks.extend(port_blocks);
         self.at_systems.extend(at_systems);
@@ -214,7 +214,7 @@ impl FirewallPlan {
             spared,
             allowed,
             never_block,
-            partitions: _,
+            customers: _,
             settings,
         } = change;
         for (address, plan) in addresses {
@@ -288,7 +288,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
         spared: spared_sources(model, now),
         allowed: model.addresses.allowed.iter(now).map(|(network, _)| network).collect(),
         never_block: never_block(model),
-        partitions: partitions::rules(model.owners(), &model.known_sources, now),
+        customers: customers::rules(model.owners(), &model.known_sources, now),
         settings: KernelSettings::of(model, host),
     };
     for address in model.addresses.blocks.addresses() {
@@ -341,7 +341,7 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         spared: (from.spared != to.spared).then(|| to.spared.clone()),
         allowed: list_difference(&from.allowed, &to.allowed),
         never_block: (from.never_block != to.never_block).then(|| to.never_block.clone()),
-        partitions: PartitionsChange { is_outdated: from.partitions != to.partitions, ..Default::default() },
+        customers: CustomersChange { is_outdated: from.customers != to.customers, ..Default::default() },
         settings: (from.settings != to.settings).then(|| to.settings.clone()),
     }
 }
@@ -352,7 +352,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
     let now = envelope.accepted_at;
     let mut change = FirewallChange::default();
     for recorded in &envelope.events {
-        change.partitions.note(&recorded.event, &model.compute);
+        change.customers.note(&recorded.event, &model.compute);
         match &recorded.event {
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
                 change.note_at_systems(spared.source, model, now)
@@ -448,7 +448,7 @@ impl FirewallChange {
                         self.note_blocked(*network, model, now);
                         self.note_at_systems(network.network(), model, now);
                         // Sensors count by /64, and report each source only once.
-                        self.partitions.forgotten.insert(network.network());
+                        self.customers.forgotten.insert(network.network());
                     }
                 }
             },

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use engine_protocol::Manifest;
 use log_format::event::{
     AddressFilter, DEFAULT_PROCESSES, EngineKind, HostCapabilities, LEVEL, LevelRaised, OwnRules,
-    PartitionCreated, Pool, Sealed, StoreKind, Text, Virtualization, ServerNetwork, ServerOption,
+    CustomerCreated, Pool, Sealed, StoreKind, Text, Virtualization, ServerNetwork, ServerOption,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, PairingId, SecretId};
 use log_format::time::Timestamp;
@@ -37,12 +37,12 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         templates: Vec::new(),
         pools: [StoreKind::Btrfs, StoreKind::Qcow2].map(pool).into(),
     };
-    let [name, partition, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
+    let [name, customer, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
     let (range, gateway) = ("10.1.0.0/24".parse().unwrap_or_default(), [10, 1, 0, 1].into());
     let (key, secret_hash) = (Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }, [2; 32]);
     let (id, policy) = (PairingId::new([3; 16]), SourceChange::default());
     let invitation =
-        NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, partition: None, policy };
+        NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, customer: None, policy };
     let mut model = Model::default();
     for body in [
         CommandBody::EnrolHost {
@@ -52,11 +52,11 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
             peer: None,
         },
         CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
-        CommandBody::account(PartitionCreated { partition: CUSTOMER.to_owned() }),
+        CommandBody::account(CustomerCreated { customer: CUSTOMER.to_owned() }),
         CommandBody::compute(ComputeCommand::Report(Report::Capabilities(Some(capabilities), 20))),
         CommandBody::compute(ComputeCommand::add_plain_network(ServerNetwork {
             name,
-            partition,
+            customer,
             range,
             bridge,
             gateway,
@@ -100,7 +100,7 @@ fn count_guarded(model: &Model) -> usize {
         assert!(spec.priority() == 0 && spec.rules == OwnRules::default(), "{spec:?}");
         assert!(ServerOption::process_limit(&spec.options) <= DEFAULT_PROCESSES, "{spec:?}");
         assert!(ServerOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2, "{spec:?}");
-        assert_eq!(spec.partition, SYSTEM);
+        assert_eq!(spec.customer, SYSTEM);
     })
     .count()
 }
@@ -113,7 +113,7 @@ fn count_guarded(model: &Model) -> usize {
 pub fn manifest(bytes: &[u8]) -> usize {
     let Ok(manifest) = serde_json::from_slice::<Manifest>(bytes) else { return 0 };
     let card = (!manifest.cards.is_empty()).then(NicRequest::default);
-    let new = IncomingServer { spec: manifest.spec(), name: None, partition: None, card, is_on: true };
+    let new = IncomingServer { spec: manifest.spec(), name: None, customer: None, card, is_on: true };
     let import = NewImport { new, host: None, pool: None, original: Some(manifest.id), with_trunks: false };
     let mut model = CLUSTER.clone();
     submit(

@@ -31,13 +31,13 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
     }
     hosts.extend(own_networks.map(|network| network.gateway));
     let private: Vec<&ServerNetwork> =
-        compute.networks().filter(|network| network.partition != SYSTEM).collect();
+        compute.networks().filter(|network| network.customer != SYSTEM).collect();
     let comes = |job: &&Job| matches!(&job.work, JobKind::Move { to } | JobKind::Takeover { to, .. } if to.host == host);
     let coming: BTreeSet<_> = compute.open_jobs().filter(comes).filter_map(Job::server).collect();
     let reach = |server: &Server| {
-        let partition = server.profile.partition.as_str();
-        let open = private.iter().filter(|network| compute.is_open_to(network, partition));
-        let networks = (partition != SYSTEM).then(|| open.map(|network| network.range).collect());
+        let customer = server.profile.customer.as_str();
+        let open = private.iter().filter(|network| compute.is_open_to(network, customer));
+        let networks = (customer != SYSTEM).then(|| open.map(|network| network.range).collect());
         Reach { server: server.id, networks, console: compute.reaches_console(server) }
     };
     let servers = || compute.servers().filter(|server| server.place.host == host || coming.contains(&server.id));

@@ -51,7 +51,7 @@ impl Manifests<'_> {
     /// means nothing outside its own cluster.
     pub fn spec_in(self, manifest: &Manifest) -> ServerSpec {
         let spec = manifest.spec();
-        if manifest.cluster == self.cluster { spec } else { ServerSpec { partition: SYSTEM.to_owned(), ..spec } }
+        if manifest.cluster == self.cluster { spec } else { ServerSpec { customer: SYSTEM.to_owned(), ..spec } }
     }
 
     /// The manifests of the volumes on a host, each with its pool and its server's epoch.
@@ -104,7 +104,7 @@ impl Manifests<'_> {
             cluster: self.cluster,
             label: None,
             answers_sip: false,
-            partition: spec.partition.clone(),
+            customer: spec.customer.clone(),
             engine: spec.engine,
             origin: spec.origin.clone(),
             memory_bytes: spec.memory_bytes,

@@ -105,7 +105,7 @@ impl OpenDays {
 
     fn add(&mut self, day: u32, row: ServerUsage) {
         let rows = self.days.entry(day).or_default();
-        let key = |row: &ServerUsage| (row.subject.id, row.subject.partition.clone());
+        let key = |row: &ServerUsage| (row.subject.id, row.subject.customer.clone());
         match rows.binary_search_by_key(&key(&row), key) {
             Ok(place) => {
                 let held = rows.get_mut(place).into_iter();

@@ -13,7 +13,7 @@ pub mod lapses;
 pub mod leases;
 pub mod manifests;
 pub mod meter;
-pub mod partitions;
+pub mod customers;
 pub mod reconciler;
 pub mod remote;
 pub mod resets;

@@ -46,7 +46,7 @@ pub struct Collector {
     accounts: Accounts,
     hosts: HostsView,
     server_addresses: BTreeSet<IpNet>,
-    partitions_in_removal: BTreeSet<String>,
+    customers_in_removal: BTreeSet<String>,
     removed_customers: BTreeMap<Timestamp, KeptCustomer>,
     recovered_at: Timestamp,
     present: Vec<Event>,
@@ -65,7 +65,7 @@ impl Collector {
             accounts: views.accounts.clone(),
             hosts: views.hosts.clone(),
             server_addresses: compute.servers_with_address().map(|(address, _)| address.into()).collect(),
-            partitions_in_removal: compute.partitions_in_removal().cloned().collect(),
+            customers_in_removal: compute.customers_in_removal().cloned().collect(),
             removed_customers: compute.kept_customers().map(|kept| (kept.removed_at, kept.clone())).collect(),
             recovered_at: compute.recovered_at(),
             present: kinds::present_values(views),
@@ -86,7 +86,7 @@ impl Collector {
         envelope.events.retain(|old| !old.event.expires() && !matches!(old.event, Event::Erased(_)));
         self.take_record(&envelope)?;
         for old in envelope.events {
-            if old.event.kind() == Kind::PartitionKept {
+            if old.event.kind() == Kind::CustomerKept {
                 self.take_removal(old.event, envelope.accepted_at);
             } else if let Some(event) = self.kept(old.event) {
                 self.history.push(Recorded { event, ..old });
@@ -152,8 +152,8 @@ impl Collector {
         }
         // A restored cluster must not go on to delete the backups that it is made for.
         if let Event::Account(account) = &mut event
-            && let AccountEvent::PartitionSuspended(suspended) = &mut **account
-            && self.partitions_in_removal.contains(&suspended.partition)
+            && let AccountEvent::CustomerSuspended(suspended) = &mut **account
+            && self.customers_in_removal.contains(&suspended.customer)
         {
             suspended.is_removed = false;
         }
@@ -218,7 +218,7 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
             continue;
         }
         let at = Timestamp::from_nanos(first.nanos().saturating_add(entries.len() as u64));
-        if next.event.kind() == Kind::PartitionKept {
+        if next.event.kind() == Kind::CustomerKept {
             removals.insert(next.observed_at, at);
         }
         entries.push((at, vec![next]));
@@ -233,7 +233,7 @@ fn joins(open: &[Recorded], event: &Event) -> bool {
     }
     let is_record = open.first().is_some_and(|first| first.event.kind() == Kind::RecordCarried);
     // Their times tell customers of one name apart.
-    let needs_new_time = matches!(event.kind(), Kind::PartitionCreated | Kind::PartitionKept);
+    let needs_new_time = matches!(event.kind(), Kind::CustomerCreated | Kind::CustomerKept);
     !is_record && !needs_new_time && open.len() < EVENTS_AT_ONCE
 }
 
@@ -241,8 +241,8 @@ fn joins(open: &[Recorded], event: &Event) -> bool {
 fn named_removal(event: &mut Event) -> Option<&mut Timestamp> {
     let Event::Compute(event) = event else { return None };
     match &mut **event {
-        ComputeEvent::PartitionUndeleted(undeleted) => Some(&mut undeleted.removed_at),
-        ComputeEvent::PartitionPurged(purged) => Some(&mut purged.removed_at),
+        ComputeEvent::CustomerUndeleted(undeleted) => Some(&mut undeleted.removed_at),
+        ComputeEvent::CustomerPurged(purged) => Some(&mut purged.removed_at),
         _ => None,
     }
 }
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn a_spent_recovery_code_does_not_come_back() {
         let (id, secret) = (UserId::default(), Sealed { key: SecretId::new([1; 16]), bytes: vec![2] });
-        let user = Person { id, email: String::new(), name: String::new(), partitions: Vec::new() };
+        let user = Person { id, email: String::new(), name: String::new(), customers: Vec::new() };
         let enrolled = |recovery_codes| TotpEnrolled {
             user: user.clone(),
             seed: secret.clone(),

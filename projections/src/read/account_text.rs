@@ -11,17 +11,17 @@ use crate::moment::moment;
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &AccountEvent) -> String {
     match event {
-        AccountEvent::PartitionCreated(new) => format!("The customer {} was added.", named(&new.partition)),
-        AccountEvent::PartitionRemoved(old) => {
-            format!("The customer {} was removed.", named(&old.partition))
+        AccountEvent::CustomerCreated(new) => format!("The customer {} was added.", named(&new.customer)),
+        AccountEvent::CustomerRemoved(old) => {
+            format!("The customer {} was removed.", named(&old.customer))
         }
-        AccountEvent::PartitionSuspended(suspended) => {
+        AccountEvent::CustomerSuspended(suspended) => {
             let what =
                 if suspended.is_removed { "is being removed with all that it has" } else { "was suspended" };
-            format!("The customer {} {what}.", named(&suspended.partition))
+            format!("The customer {} {what}.", named(&suspended.customer))
         }
-        AccountEvent::PartitionResumed(resumed) => {
-            format!("The customer {} was resumed.", named(&resumed.partition))
+        AccountEvent::CustomerResumed(resumed) => {
+            format!("The customer {} was resumed.", named(&resumed.customer))
         }
         AccountEvent::RoleDefined(new) => {
             format!(

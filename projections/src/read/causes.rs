@@ -71,8 +71,8 @@ fn sources_in(event: &Event) -> Vec<Source> {
     let source = match event {
         Event::Host(HostEvent::Inactive(event)) => Source::Fault(event.host),
         Event::Account(event) => match &**event {
-            AccountEvent::PartitionSuspended(event) if event.is_removed => {
-                Source::Removal(event.partition.clone())
+            AccountEvent::CustomerSuspended(event) if event.is_removed => {
+                Source::Removal(event.customer.clone())
             }
             _ => return Vec::new(),
         },
@@ -147,7 +147,7 @@ fn source_of_task(started: &JobStarted, compute: &Compute) -> Option<Source> {
         JobKind::Move { .. } if compute.is_draining(host) => Source::Drain(host),
         JobKind::Move { to } => Source::Drain(to.host),
         JobKind::Restart => Source::Alert(server.id),
-        JobKind::Delete => Source::Removal(server.profile.partition.clone()),
+        JobKind::Delete => Source::Removal(server.profile.customer.clone()),
         _ => return None,
     })
 }

@@ -69,23 +69,23 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let gives = set.policy.give.map_or("any address".to_owned(), |give| give.to_string());
             format!("The network {}{vlan} gives {gives}, and is open to {others}.", named(&set.name))
         }
-        ComputeEvent::PartitionListed(listed) => {
+        ComputeEvent::CustomerListed(listed) => {
             let (network, list) = (crate::address::shown(&listed.network), listed.list.name());
-            format!("{network} is on the {list}list of {}.", named(&listed.partition))
+            format!("{network} is on the {list}list of {}.", named(&listed.customer))
         }
-        ComputeEvent::PartitionDelisted(delisted) => {
+        ComputeEvent::CustomerDelisted(delisted) => {
             let (network, list) = (crate::address::shown(&delisted.network), delisted.list.name());
-            format!("{network} was removed from the {list}list of {}.", named(&delisted.partition))
+            format!("{network} was removed from the {list}list of {}.", named(&delisted.customer))
         }
-        ComputeEvent::PartitionUnblocked(unblocked) => {
-            format!("{} was unblocked at the systems of {}.", unblocked.source, named(&unblocked.partition))
+        ComputeEvent::CustomerUnblocked(unblocked) => {
+            format!("{} was unblocked at the systems of {}.", unblocked.source, named(&unblocked.customer))
         }
         ComputeEvent::UnblockEnded(ended) => {
-            let partition = ended.partition.as_deref().map_or("every customer".to_owned(), named);
-            format!("The unblock of {} has ended for {partition}.", ended.source)
+            let customer = ended.customer.as_deref().map_or("every customer".to_owned(), named);
+            format!("The unblock of {} has ended for {customer}.", ended.source)
         }
-        ComputeEvent::PartitionCountriesSet(set) => {
-            format!("The countries that may reach {} were changed.", named(&set.partition))
+        ComputeEvent::CustomerCountriesSet(set) => {
+            format!("The countries that may reach {} were changed.", named(&set.customer))
         }
         ComputeEvent::NetworkRoutingSet(set) => {
             let how = match set.routing.spans {
@@ -159,18 +159,18 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 why(purged.cause)
             )
         }
-        ComputeEvent::PartitionKept(kept) => {
+        ComputeEvent::CustomerKept(kept) => {
             format!(
                 "The removal of the customer {} can be undone until {}.",
-                named(&kept.partition),
+                named(&kept.customer),
                 moment(kept.until)
             )
         }
-        ComputeEvent::PartitionUndeleted(back) => {
+        ComputeEvent::CustomerUndeleted(back) => {
             let does = if back.is_complete { "is back" } else { "comes back" };
-            format!("The removed customer {} {does}.", named(&back.partition))
+            format!("The removed customer {} {does}.", named(&back.customer))
         }
-        ComputeEvent::PartitionPurged(purged) => {
+        ComputeEvent::CustomerPurged(purged) => {
             format!(
                 "The data of the removed customer {} is erased, {}.",
                 named(&purged.former),
@@ -243,12 +243,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::HomeCountrySet(set) => format!(
             "The home country of {} is {}.",
-            set.partition.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
+            set.customer.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
             set.country.map_or("not set".to_owned(), |country| country.to_string())
         ),
-        ComputeEvent::PartitionTollsSet(set) => format!(
+        ComputeEvent::CustomerTollsSet(set) => format!(
             "At the customer {}, the rule account-fraud is set to {}, and {} countries may always be called.",
-            named(&set.partition),
+            named(&set.customer),
             set.mode.map_or("the cluster's mode", |mode| mode.name()),
             set.always_call.0.len()
         ),
@@ -278,9 +278,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The hook {did} {} to {}.", routed.address, host(routed.host))
         }
         ComputeEvent::NetworkOffered(offered) => {
-            let partition = offered.partition.as_deref().map_or("all customers".to_owned(), named);
+            let customer = offered.customer.as_deref().map_or("all customers".to_owned(), named);
             let is = if offered.is_offered { "is" } else { "is no longer" };
-            format!("The network {} {is} offered to {partition}.", named(&offered.name))
+            format!("The network {} {is} offered to {customer}.", named(&offered.name))
         }
         ComputeEvent::UsageRecorded(recorded) => {
             let (servers, day) =
@@ -289,7 +289,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::LimitsImposed(imposed) => {
             let which = if imposed.server.is_some() { "a server" } else { "all servers" };
-            format!("The provider set limits for {which} of {}.", named(&imposed.partition))
+            format!("The provider set limits for {which} of {}.", named(&imposed.customer))
         }
         ComputeEvent::JobCharged(charged) => {
             format!("The task {:.8} counts for its customer's quotas.", charged.job.to_string())
@@ -315,12 +315,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::CallRecordsSet(set) => format!(
             "The days for which {} keeps calls are {} for summaries and {} for messages.",
-            set.partition.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
+            set.customer.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
             set.retention.summary_days,
             set.retention.message_days
         ),
-        ComputeEvent::PartitionDescribed(new) => {
-            format!("The display name, the contact or the note of {} was changed.", named(&new.partition))
+        ComputeEvent::CustomerDescribed(new) => {
+            format!("The display name, the contact or the note of {} was changed.", named(&new.customer))
         }
         ComputeEvent::BatchOrdered(order) => {
             let servers = counted(order.servers.len() as u64, "server");
@@ -336,7 +336,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::CertificateNamesGiven(given) => {
             format!(
                 "{} may get certificates for {}.",
-                named(&given.partition),
+                named(&given.customer),
                 counted(given.names.len() as u64, "name")
             )
         }
@@ -413,7 +413,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 format!("{} {amount}", resource.name())
             };
             let quotas = Vec::from_iter(set.quotas.iter().map(words)).join(", ");
-            format!("The customer {} has new quotas: {quotas}.", named(&set.partition))
+            format!("The customer {} has new quotas: {quotas}.", named(&set.customer))
         }
         ComputeEvent::CapacityMeasured(measured) => {
             let free =
@@ -559,7 +559,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::ImageDefined(defined) => {
             let offered = match &defined.image.offer {
                 ImageOffer::All => "all customers".to_owned(),
-                ImageOffer::Partitions(names) => counted(names.len() as u64, "customer"),
+                ImageOffer::Customers(names) => counted(names.len() as u64, "customer"),
             };
             format!("The image {} is offered to {offered}.", named(&defined.image.name))
         }

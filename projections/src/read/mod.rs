@@ -53,7 +53,7 @@ pub use protection::history::{AttackHistory, MAX_ATTACK_COUNTS};
 pub use protection::lists::{Extent, ListQuery, ListRow, ListSort, ListSource, Shadow};
 pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};
 pub use protection::order::BlockKey;
-pub use protection::partition::{Cause, Outcome, PartitionBlock, PartitionView, Ruling as PartitionRuling};
+pub use protection::customer::{Cause, Outcome, CustomerBlock, CustomerView, Ruling as CustomerRuling};
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::settings::{LastChange, SettingsView};
 pub use protection::known_sources::{KnownSourceKind, KnownSourceQuery, KnownSourceRow};

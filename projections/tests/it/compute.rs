@@ -339,19 +339,19 @@ fn capabilities() -> HostCapabilities {
     }
 }
 
-fn network(name: &str, range: &str, partition: &str) -> ServerNetwork {
+fn network(name: &str, range: &str, customer: &str) -> ServerNetwork {
     let range: ipnet::IpNet = range.parse().unwrap();
     let gateway = range.hosts().find(|address| *address != range.network()).unwrap_or(range.addr());
-    let [name, partition, bridge] = [name, partition, "br0"].map(str::to_owned);
-    ServerNetwork { name, partition, range, bridge, gateway, has_decoys: false }
+    let [name, customer, bridge] = [name, customer, "br0"].map(str::to_owned);
+    ServerNetwork { name, customer, range, bridge, gateway, has_decoys: false }
 }
 
 fn new(name: &str) -> NewServer {
     NewServer::named(name, Source::Template("busybox".to_owned()))
 }
 
-fn new_in(partition: &str, name: &str) -> NewServer {
-    NewServer { partition: Some(partition.to_owned()), ..new(name) }
+fn new_in(customer: &str, name: &str) -> NewServer {
+    NewServer { customer: Some(customer.to_owned()), ..new(name) }
 }
 
 fn set_option(server: ServerId, option: ServerOption) -> ComputeCommand {

@@ -8,7 +8,7 @@ use log_format::event::*;
 use projections::decide::{Channel, CommandBody, Expiry, ListItem, MAX_SPARED};
 use projections::mail_text::{RenderContext, Writer};
 use projections::plan::firewall::{AtSystem, changes_of, desired};
-use projections::read::{LocalFacts, PartitionView};
+use projections::read::{LocalFacts, CustomerView};
 
 use crate::world::{THIS, World, attack, list, replay, auth_failures};
 
@@ -76,7 +76,7 @@ impl World {
     }
 
     fn cuts_off(&self, phone: &str, system: &str) -> bool {
-        let view = PartitionView::new(&self.views, "system", self.now);
+        let view = CustomerView::new(&self.views, "system", self.now);
         view.drops(phone.parse().unwrap(), &[ip(system)], &LocalFacts::default())
     }
 

@@ -397,9 +397,9 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         allowed,
         never_block,
         settings: terms,
-        partitions,
+        customers,
     } = plan;
-    assert!(pairs.is_empty() && partitions.is_empty(), "scripts have no virtual servers");
+    assert!(pairs.is_empty() && customers.is_empty(), "scripts have no virtual servers");
     let timed = |name: &str, (address, until): (&IpAddr, &Timestamp)| {
         format!("{name} {address} {}", end(Some(*until), now))
     };
@@ -435,9 +435,9 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
         allowed,
         never_block,
         settings: terms,
-        partitions,
+        customers,
     } = change;
-    assert_eq!((pairs, never_block, terms, partitions), (&None, &None, &None, &Default::default()));
+    assert_eq!((pairs, never_block, terms, customers), (&None, &None, &None, &Default::default()));
     let addresses = addresses.iter().map(|(address, plan)| match plan {
         AddressPlan::Free => format!("{address} free"),
         AddressPlan::SoftBlocked { until } => format!("{address} soft-block {}", end(Some(*until), now)),

@@ -342,7 +342,7 @@ impl Engine {
     pub(super) fn is_exempted(&self, path: Path) -> bool {
         self.prepared.is_allowed(path.source)
             || self.is_from_inside(path)
-            || self.prepared.policy.partitions.allows(path.source, path.victim)
+            || self.prepared.policy.customers.allows(path.source, path.victim)
     }
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not

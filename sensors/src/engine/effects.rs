@@ -349,7 +349,7 @@ impl Engine {
             && !self.prepared.is_never(source)
             && !self.prepared.is_allowed(source)
             && !self.prepared.is_on_allowlist(source)
-            && !self.prepared.policy.partitions.lets_through(source, answer.system.ip())
+            && !self.prepared.policy.customers.lets_through(source, answer.system.ip())
     }
 
     /// Reports the proofs whose blocks have stayed in force.

@@ -157,8 +157,8 @@ impl Engine {
         let is_guessing =
             matches!(observed.rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing);
         // A customer's proxy hands his telephone system whatever scanners and callers send it.
-        let is_spared = self.servers.partition_of(observed.source)
-            == self.servers.partition_of(observed.victim)
+        let is_spared = self.servers.customer_of(observed.source)
+            == self.servers.customer_of(observed.victim)
             && !(is_guessing && Evidence::Proven <= observed.evidence);
         if is_spared {
             (observed.sanction, verdict.seconds) = (Sanction::Observe, 0);

@@ -127,7 +127,7 @@ impl PreparedPolicy {
 
     /// Whether an administrator or the system's customer has put a source on an allowlist.
     pub(super) fn is_listed_for(&self, source: IpAddr, system: IpAddr) -> bool {
-        self.is_on_allowlist(source) || self.policy.partitions.allows(source, system)
+        self.is_on_allowlist(source) || self.policy.customers.allows(source, system)
     }
 
     /// Whether this is the address of a protected system.

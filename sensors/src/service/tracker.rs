@@ -46,7 +46,7 @@ pub struct TrackedServer {
     /// What was seen at an address is forgotten when another server gets it.
     pub id: ServerId,
     /// Its partition, which shares the places for phones with the others.
-    pub partition: String,
+    pub customer: String,
     /// All its addresses.
     pub addresses: Vec<IpAddr>,
     /// When it was created; `None` if it has been on another host.
@@ -67,7 +67,7 @@ pub struct Tracker {
     has_changed: bool,
     /// The partition of each server. It is not saved, since the host tells it again.
     #[serde(skip)]
-    partitions: BTreeMap<ServerId, String>,
+    customers: BTreeMap<ServerId, String>,
     /// How often phones have come from another host.
     #[serde(skip)]
     imports: u64,
@@ -84,7 +84,7 @@ impl Tracker {
 
     /// Follows these servers and named systems from now on, and forgets all others.
     pub fn follow(&mut self, servers: &[TrackedServer], named: &[IpNet], now: Timestamp) {
-        self.partitions = servers.iter().map(|server| (server.id, server.partition.clone())).collect();
+        self.customers = servers.iter().map(|server| (server.id, server.customer.clone())).collect();
         let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
         self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
         let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |it| (*it, server)));
@@ -152,16 +152,16 @@ impl Tracker {
     /// Empties the largest system of the partition that holds most, if that holds more than the
     /// partition of the system at this address would. Returns the number of freed places.
     fn take_places_for(&mut self, address: IpAddr, wanted: usize, now: Timestamp) -> usize {
-        let partition_of = |system: &System| system.owner.and_then(|id| self.partitions.get(&id));
+        let customer_of = |system: &System| system.owner.and_then(|id| self.customers.get(&id));
         let mut shares = BTreeMap::<Option<&String>, usize>::new();
         self.systems
             .values()
-            .for_each(|system| *shares.entry(partition_of(system)).or_default() += system.len());
-        let own = shares.get(&self.systems.get(&address).and_then(partition_of)).copied().unwrap_or(0);
+            .for_each(|system| *shares.entry(customer_of(system)).or_default() += system.len());
+        let own = shares.get(&self.systems.get(&address).and_then(customer_of)).copied().unwrap_or(0);
         let largest =
             shares.into_iter().max_by_key(|(_, held)| *held).filter(|(_, held)| own + wanted < *held);
         let Some((loser, _)) = largest else { return 0 };
-        let of_loser = self.systems.values_mut().filter(|system| partition_of(system) == loser);
+        let of_loser = self.systems.values_mut().filter(|system| customer_of(system) == loser);
         of_loser.max_by_key(|system| system.len()).map_or(0, |system| system.give_up(now))
     }
 

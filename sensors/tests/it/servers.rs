@@ -31,8 +31,8 @@ const fn mac_of([.., last]: Address) -> [u8; 6] {
 /// A wire with the three servers. `change` gets the policy, whose first server is the attacker.
 fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
     let all = [(ATTACKER, "alpha"), (OWN.ip().octets(), "alpha"), (PBX.ip().octets(), "bravo")];
-    let server = |(address, partition): (Address, &str)| VirtualServer {
-        partition: partition.to_owned(),
+    let server = |(address, customer): (Address, &str)| VirtualServer {
+        customer: customer.to_owned(),
         addresses: vec![address.into()],
         allowed: Vec::new(),
         cards: vec![Card { mac: mac_of(address), only_to: None }],
@@ -101,7 +101,7 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
 }
 
 #[test]
-fn within_a_partition_only_proven_guessing_is_blocked() {
+fn within_a_customer_only_proven_guessing_is_blocked() {
     let scanner = Phone { agent: "friendly-scanner", ..phone(ATTACKER, 5060, "100") };
     for (victim, expected) in [(OWN, Sanction::Observe), (PBX, Sanction::SoftBlock)] {
         let mut wire = wire();

@@ -25,7 +25,7 @@ pub(super) const GATEWAY: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4
 pub(super) fn network() -> Option<ComputeCommand> {
     Some(ComputeCommand::add_plain_network(ServerNetwork {
         name: "lan".to_owned(),
-        partition: SYSTEM.to_owned(),
+        customer: SYSTEM.to_owned(),
         range: "10.1.0.0/28".parse().ok()?,
         bridge: "br0".to_owned(),
         gateway: GATEWAY,

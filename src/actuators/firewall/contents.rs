@@ -50,7 +50,8 @@ pub struct Desired {
     /// Not dropped, whatever the other lists say: own addresses, peers, gateways.
     pub never_block: BTreeSet<IpNet>,
     /// What partitions let through or drop at their own systems.
-    pub partitions: Vec<projections::plan::partitions::PartitionRules>,
+    #[serde(rename = "partitions")]
+    pub customers: Vec<projections::plan::customers::CustomerRules>,
     /// Flooded protected addresses, and until when unknown sources are rationed there.
     pub flooded: BTreeMap<IpAddr, Timestamp>,
     /// Addresses of blocklist feeds, dropped unless they are exempt or allowed; `None`: the kernel

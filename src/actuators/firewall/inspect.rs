@@ -8,7 +8,7 @@ use super::layout::Layout;
 use super::links::Link;
 use super::netlink::{Netlink, NetlinkError};
 use super::parse;
-use super::partition_script::is_of_partitions;
+use super::customer_script::is_of_customers;
 use super::ranges::{Range, RangeEnd, Single, enclosed};
 use super::script::{self, CHAIN, MARK, TRANSLATED};
 use super::sets::SetId;
@@ -62,8 +62,8 @@ pub(super) fn compare(
     let mut chains = netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
     let mut sets = netlink.list(Verb::GetSet, table_ref, parse::set)?;
     // These come and go, and are compared at each convergence.
-    chains.retain(|chain| !is_of_partitions(&chain.name) && chain.name != TRANSLATED);
-    sets.retain(|set| !is_of_partitions(&set.name));
+    chains.retain(|chain| !is_of_customers(&chain.name) && chain.name != TRANSLATED);
+    sets.retain(|set| !is_of_customers(&set.name));
     let counters: BTreeSet<String> = netlink
         .list(Verb::GetObject, table_ref, |object| parse::counter(object).map(|(name, ..)| name.to_owned()))?
         .into_iter()

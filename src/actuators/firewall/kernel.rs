@@ -6,7 +6,7 @@ mod fast_path;
 mod feeds;
 mod transient;
 mod pairs;
-mod partitions;
+mod customers;
 mod table;
 mod translated;
 
@@ -58,7 +58,7 @@ pub(super) struct Kernel {
     countries: Countries,
     fast_path: FastPath,
     feeds: Feeds,
-    partitions: partitions::Partitions,
+    customers: customers::WantedCustomerRules,
     /// The last script for the chain behind NAT, whether or not the kernel has taken it.
     translated: String,
 }
@@ -130,7 +130,7 @@ impl Kernel {
             countries: Countries::default(),
             fast_path: FastPath::default(),
             feeds: Feeds::default(),
-            partitions: partitions::Partitions::default(),
+            customers: customers::WantedCustomerRules::default(),
             translated: String::new(),
         };
         kernel.recall()?;
@@ -191,8 +191,8 @@ impl Kernel {
         self.lists = Lists::of(desired);
         self.passing = Passing::of(&self.lists);
         self.provisional.retain(|_, until| now < *until);
-        self.partitions.set_rules(&desired.partitions);
-        self.converge_partitions()?;
+        self.customers.set_rules(&desired.customers);
+        self.converge_customers()?;
         self.home.retain(|_, until| now < *until);
         self.converge_countries().map_err(FirewallError::netlink("read the networks of countries"))?;
         let mut edits = Vec::new();
@@ -449,7 +449,7 @@ impl Kernel {
     /// source through.
     fn list_for(&self, list: List, address: IpAddr) -> List {
         let is_block = matches!(list, List::Blocked | List::Provisional);
-        if is_block && self.partitions.passing.hold(address) { List::PartlyBlocked } else { list }
+        if is_block && self.customers.passing.hold(address) { List::PartlyBlocked } else { list }
     }
 
     /// Compares the interval sets of a family with the lists. Removals precede additions, for they

@@ -40,7 +40,7 @@ use sha2::{Digest, Sha256};
 
 use super::coverage::Coverage;
 use super::layout::{DeviceName, Layout, Traffic, merged_ports};
-use super::partition_script::{self, PARTITIONS};
+use super::customer_script::{self, CUSTOMERS};
 use super::ranges::{Range, address};
 use super::sets::{Family, Holds, List, Meter, SetId, MeterKind};
 use super::wire::TableRef;
@@ -105,7 +105,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     for set in sets {
         if *set == SetId::new(List::PartlyBlocked, Family::V4) {
             rules
-                .push(Rule { comment: format!("ask {PARTITIONS}"), statement: format!("jump {PARTITIONS}") });
+                .push(Rule { comment: format!("ask {CUSTOMERS}"), statement: format!("jump {CUSTOMERS}") });
         }
         if set.list == List::BlockedNets {
             rules.extend(pass_other_ports(layout.traffic()));
@@ -329,7 +329,7 @@ pub(super) const fn counts(set: SetId) -> bool {
 /// The counters of the drop rules, in the order of decision.
 pub(super) fn counters() -> impl Iterator<Item = &'static str> {
     let sets = SetId::ALL.into_iter().filter(|set| counts(*set)).map(SetId::name);
-    sets.chain(Meter::ALL.into_iter().map(Meter::name)).chain(partition_script::COUNTERS)
+    sets.chain(Meter::ALL.into_iter().map(Meter::name)).chain(customer_script::COUNTERS)
 }
 
 /// Every set: its name, flags, bytes of a key, and size.
@@ -380,11 +380,11 @@ impl Script {
             ));
             self.line(format_args!("add counter {family} {table} {name}"));
         }
-        for name in partition_script::COUNTERS {
+        for name in customer_script::COUNTERS {
             self.line(format_args!("add counter {family} {table} {name}"));
         }
         if layout.awake().contains(&List::PartlyBlocked) {
-            self.line(format_args!("add chain {family} {table} {PARTITIONS}"));
+            self.line(format_args!("add chain {family} {table} {CUSTOMERS}"));
         }
         self.line(format_args!("add chain {family} {table} {CHAIN}"));
         self.line(format_args!("flush chain {family} {table} {CHAIN}"));

@@ -9,7 +9,7 @@ use cli::output;
 use log_format::envelope::Envelope;
 use log_format::event::{
     Actor, AttackEvent, BackupTarget, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised,
-    Limiter, Output, PartitionCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template,
+    Limiter, Output, CustomerCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template,
     Text, Transfer, Virtualization,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
@@ -191,13 +191,13 @@ impl Cluster {
         let backup = Some(BackupTarget::Dataset("vault".to_owned()));
         self.ask(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }))?;
         let customer = |number| format!("customer{number}");
-        for partition in (0..customers).map(customer) {
+        for customer in (0..customers).map(customer) {
             let id = CommandId::new(draw(&mut self.draws));
-            self.submit(FIRST, id, CommandBody::account(PartitionCreated { partition }))?;
+            self.submit(FIRST, id, CommandBody::account(CustomerCreated { customer }))?;
         }
         for number in 0..servers {
             let mut new = NewServer::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
-            new.partition = number.checked_rem(customers).map(customer);
+            new.customer = number.checked_rem(customers).map(customer);
             self.ask(ComputeCommand::CreateAnywhere(new, Vec::new(), None))?;
             self.do_tasks()?;
         }

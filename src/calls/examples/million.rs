@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     capture.write_all(&[0xa1b2_3c4d, 0x0004_0002, 0, 0, 65_535, 101].map(u32::to_le_bytes).concat())?;
     let (mut store, mut ledger, mut now) =
         (Store::open(root.join("calls")), Ledger::default(), Timestamp::from_seconds(1_800_000_000));
-    let folder = Folder { partition: "acme".to_owned(), system: "pbx".to_owned() };
+    let folder = Folder { customer: "acme".to_owned(), system: "pbx".to_owned() };
     for number in 0..count {
         for (start, cseq) in STEPS {
             now = now.after(Duration::from_secs(6 * 86_400 / 5) / count);

@@ -28,12 +28,12 @@ impl Drop for Scratch {
     }
 }
 
-fn folder(partition: &str) -> Folder {
-    Folder { partition: partition.to_owned(), system: "pbx".to_owned() }
+fn folder(customer: &str) -> Folder {
+    Folder { customer: customer.to_owned(), system: "pbx".to_owned() }
 }
 
-fn search(store: &Store, partition: &str, millis: u64) -> Search {
-    Search::new(store, &folder(partition), CallRetention::USUAL, at(millis))
+fn search(store: &Store, customer: &str, millis: u64) -> Search {
+    Search::new(store, &folder(customer), CallRetention::USUAL, at(millis))
 }
 
 fn all() -> CallFilter {

@@ -149,8 +149,8 @@ pub struct Import {
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
     /// The customer that owns the server [default: that of the exported server, if this cluster knows it]
-    #[arg(long = "customer", value_name = "NAME")]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME")]
+    customer: Option<String>,
     /// Do not start the server after importing it
     #[arg(long)]
     no_start: bool,
@@ -282,7 +282,7 @@ impl Import {
             ("check", former.check.as_deref()),
             ("host", self.on.as_deref()),
             ("pool", self.pool.as_deref()),
-            ("partition", self.partition.as_deref()),
+            ("partition", self.customer.as_deref()),
             ("start", self.no_start.then_some("false")),
         ]);
         format!("/vps-imports?{query}")

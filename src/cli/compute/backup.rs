@@ -62,8 +62,8 @@ pub enum Command {
         #[arg(long, conflicts_with = "replace")]
         keep_settings: bool,
         /// The customer that owns the server [default: that of the backup]
-        #[arg(long = "customer", value_name = "NAME", conflicts_with = "replace")]
-        partition: Option<String>,
+        #[arg(id = "partition", long = "customer", value_name = "NAME", conflicts_with = "replace")]
+        customer: Option<String>,
         /// Instead of creating a server, stop the backup's own server and replace its data. Its
         /// present data is kept as a snapshot
         #[arg(long, conflicts_with_all = ["name", "network", "address", "isolated"])]
@@ -166,7 +166,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             isolated,
             with_trunks,
             keep_settings,
-            partition,
+            customer,
             wait,
             ..
         } => {
@@ -177,7 +177,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 isolated: *isolated,
                 with_trunks: *with_trunks,
                 keep_settings: *keep_settings,
-                partition: partition.clone(),
+                customer: customer.clone(),
                 replace: false,
             };
             backup

@@ -125,8 +125,8 @@ struct Fraud {
 #[derive(Args)]
 struct Keep {
     /// Apply to this customer, whose retention may be shorter than the cluster's
-    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    customer: Option<String>,
     /// Days to keep SIP messages; 0 keeps none
     #[arg(long, value_name = "DAYS")]
     message_days: Option<u16>,
@@ -301,8 +301,8 @@ pub(super) fn quality(
     Ok(())
 }
 
-fn keep(Keep { partition, message_days, summary_days, size, format, host }: &Keep) -> Result<(), Failure> {
-    let path = partition
+fn keep(Keep { customer, message_days, summary_days, size, format, host }: &Keep) -> Result<(), Failure> {
+    let path = customer
         .as_ref()
         .map_or("/calls/settings".to_owned(), |name| resource_path("partitions", name) + "/calls");
     let form =

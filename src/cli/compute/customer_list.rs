@@ -1,13 +1,13 @@
 //! `palisade customer list`: one line for each customer. The host searches, filters and sorts.
 
-use api_types::compute::Partition;
+use api_types::compute::Customer;
 use clap::Args;
 
 use super::{List, get_items, health, more_parameters, sort_order};
 use crate::Failure;
 use crate::table::Table;
 
-const TABLE: Table<Partition, 10> = Table {
+const TABLE: Table<Customer, 10> = Table {
     headings: [
         "CUSTOMER",
         "USERS",

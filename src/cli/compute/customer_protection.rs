@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use api_types::access::Written;
 use api_types::compute::{
-    CountryPolicy, ForgottenLine, PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry,
-    PostPartitionEntries, PostPartitionRemoval, PostPartitionUnblock, PutPartitionCountries,
+    CountryPolicy, ForgottenLine, CustomerAddress, CustomerBlock, CustomerCountries, CustomerListEntry,
+    PostCustomerEntries, PostCustomerRemoval, PostCustomerUnblock, PutCustomerCountries,
 };
 use clap::Args;
 use ipnet::IpNet;
@@ -18,7 +18,7 @@ use crate::print::{blocked_part, plain};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
 
-const BLOCK_TABLE: Table<PartitionBlock, 6> = Table {
+const BLOCK_TABLE: Table<CustomerBlock, 6> = Table {
     headings: ["ADDRESS", "COUNTRY", "OWN PHONES", "HERE", "UNTIL", "REASON"],
     row: |block| {
         [
@@ -42,7 +42,7 @@ const LINE_TABLE: Table<ForgottenLine, 5> = Table {
     empty: "no account has kept failing in the last day",
 };
 
-const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
+const ENTRY_TABLE: Table<CustomerListEntry, 3> = Table {
     headings: ["NETWORK", "UNTIL", "NOTE"],
     row: |entry| {
         [
@@ -59,19 +59,19 @@ const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
 #[group(skip)]
 pub struct CustomerScope {
     /// Only for the systems of this customer
-    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    customer: Option<String>,
 }
 
 impl CustomerScope {
     /// The customer, if one is named.
-    pub fn at<'a>(&'a self, host: &'a Host) -> Option<Partition<'a>> {
-        self.partition.as_deref().map(|name| Partition { host, name })
+    pub fn at<'a>(&'a self, host: &'a Host) -> Option<CustomerClient<'a>> {
+        self.customer.as_deref().map(|name| CustomerClient { host, name })
     }
 
     /// As a parameter of the API followed by `&`, or nothing.
     pub fn parameter(&self) -> String {
-        self.partition
+        self.customer
             .as_ref()
             .map(|name| format!("partition={}&", crate::client::escaped(name)))
             .unwrap_or_default()
@@ -80,7 +80,7 @@ impl CustomerScope {
 
 /// A customer at a host.
 #[derive(Clone, Copy)]
-pub struct Partition<'a> {
+pub struct CustomerClient<'a> {
     pub host: &'a Host,
     pub name: &'a str,
 }
@@ -100,7 +100,7 @@ pub struct Countries {
     off: bool,
 }
 
-impl Partition<'_> {
+impl CustomerClient<'_> {
     fn path(self, rest: &str) -> String {
         format!("{}/{rest}", resource_path("partitions", self.name))
     }
@@ -120,7 +120,7 @@ impl Partition<'_> {
     pub fn unblock(self, addresses: &[IpAddr], allow_for: Option<u64>) -> Result<(), Failure> {
         let _: Written = match allow_for {
             Some(_) => {
-                let form = PostPartitionEntries {
+                let form = PostCustomerEntries {
                     networks: texts(addresses),
                     seconds: allow_for,
                     note: String::new(),
@@ -128,7 +128,7 @@ impl Partition<'_> {
                 send(self.host, "POST", &self.path("lists/allow"), &form)?
             }
             None => {
-                let form = PostPartitionUnblock { addresses: texts(addresses) };
+                let form = PostCustomerUnblock { addresses: texts(addresses) };
                 send(self.host, "POST", &self.path("blocks/remove"), &form)?
             }
         };
@@ -137,13 +137,13 @@ impl Partition<'_> {
     }
 
     pub fn explain(self, address: IpAddr, format: Format) -> Result<(), Failure> {
-        let answer: Received<PartitionAddress> = get(self.host, &self.path(&format!("ip/{address}")))?;
-        let PartitionAddress { sentence, can_unblock, partition, .. } = &*answer;
+        let answer: Received<CustomerAddress> = get(self.host, &self.path(&format!("ip/{address}")))?;
+        let CustomerAddress { sentence, can_unblock, customer, .. } = &*answer;
         match format {
             Format::Json => output::document(&answer),
             Format::Text if *can_unblock => {
                 println!(
-                    "{}\n\nTo unblock it there: palisade unblock {address} --customer {partition}",
+                    "{}\n\nTo unblock it there: palisade unblock {address} --customer {customer}",
                     plain(sentence)
                 );
             }
@@ -159,7 +159,7 @@ impl Partition<'_> {
         seconds: Option<u64>,
         note: &str,
     ) -> Result<(), Failure> {
-        let form = PostPartitionEntries { networks: texts(networks), seconds, note: note.to_owned() };
+        let form = PostCustomerEntries { networks: texts(networks), seconds, note: note.to_owned() };
         send::<Written>(self.host, "POST", &self.path(&format!("lists/{}", list.name())), &form)?;
         for network in networks {
             match network.prefix_len() == network.max_prefix_len() {
@@ -172,7 +172,7 @@ impl Partition<'_> {
 
     pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
-        let form = PostPartitionRemoval { networks: texts(networks) };
+        let form = PostCustomerRemoval { networks: texts(networks) };
         send::<Written>(self.host, "POST", &path, &form)?;
         networks
             .iter()
@@ -192,12 +192,12 @@ impl Partition<'_> {
             (CountryPolicy::Off, off.then(Vec::new)),
         ];
         let given = |(policy, countries): (_, Option<_>)| {
-            Some(PutPartitionCountries { policy, countries: countries? })
+            Some(PutCustomerCountries { policy, countries: countries? })
         };
         if let Some(form) = wanted.into_iter().find_map(given) {
             submit(self.host, "PUT", &self.path("countries"), &form)?;
         }
-        let PartitionCountries { policy, countries, has_database } =
+        let CustomerCountries { policy, countries, has_database } =
             get(self.host, &self.path("countries")).inspect(output::merge)?;
         let (name, countries) = (self.name, plain(&countries.join(", ")));
         match policy {
@@ -215,7 +215,7 @@ impl Partition<'_> {
 
     /// The provider's lists may still decide otherwise. The change holds even if that cannot be read.
     fn say_what_applies(self, address: IpAddr) {
-        let ruled = get::<PartitionAddress>(self.host, &self.path(&format!("ip/{address}")));
+        let ruled = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
         let sentence = ruled.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
             |ruled| plain(&ruled.sentence),

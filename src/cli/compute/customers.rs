@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use api_types::access::Written;
 use api_types::compute::{
-    PartitionAdded, PartitionChanged, PartitionContents, PartitionQuotas, PartitionState, PatchPartition,
-    PostFirstServer, PostFirstUser, PostPartition, PostSuspension,
+    CustomerAdded, CustomerChanged, CustomerContents, CustomerQuotas, CustomerState, PatchCustomer,
+    PostFirstServer, PostFirstUser, PostCustomer, PostSuspension,
 };
 use clap::Args;
 use log_format::event::Cpus;
@@ -101,12 +101,12 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
         disk_bytes: arguments.server_disk,
         jobs: Some(!arguments.no_jobs),
     });
-    let quota = Some(quotas.form()?).filter(|form| *form != PatchPartition::default());
+    let quota = Some(quotas.form()?).filter(|form| *form != PatchCustomer::default());
     let admin =
         admin.as_ref().map(|email| PostFirstUser { email: email.clone(), ..PostFirstUser::default() });
     let Description { display_name, contact, note } = description.clone();
-    let form = PostPartition { name: name.clone(), quota, admin, server, display_name, contact, note };
-    let added: Received<PartitionAdded> = send(host, "POST", "/partitions", &form)?;
+    let form = PostCustomer { name: name.clone(), quota, admin, server, display_name, contact, note };
+    let added: Received<CustomerAdded> = send(host, "POST", "/partitions", &form)?;
     let task = added.server.as_ref().and_then(|server| server.started.task.as_deref());
     // The secrets are printed before the wait, which may fail.
     match format {
@@ -120,7 +120,7 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
     }
 }
 
-fn print_added(added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
+fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
     let name = &added.name;
     println!("added customer {name}");
     if let Some(admin) = &added.admin {
@@ -145,14 +145,14 @@ fn print_added(added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
 
 pub fn set(host: &Host, name: &str, description: &Description, quotas: &Quotas) -> Result<(), Failure> {
     let Description { display_name, contact, note } = description.clone();
-    let form = PatchPartition { display_name, contact, note, ..quotas.form()? };
+    let form = PatchCustomer { display_name, contact, note, ..quotas.form()? };
     submit(host, "PATCH", &resource_path("partitions", name), &form)?;
     println!("changed {name}");
     Ok(())
 }
 
 /// The first lines of `customer show`.
-pub(super) fn print_description(customer: &PartitionQuotas) {
+pub(super) fn print_description(customer: &CustomerQuotas) {
     let mut rows = vec![
         ("customer", plain(&customer.name)),
         ("display name", text_or_empty(customer.display_name.as_ref())),
@@ -166,13 +166,13 @@ pub(super) fn print_description(customer: &PartitionQuotas) {
 
 pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Failure> {
     let form = PostSuspension { reason: reason.unwrap_or_default().to_owned() };
-    let changed: PartitionChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
+    let changed: CustomerChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
     println!("suspended {name}: its users and tokens open nothing");
     require_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
-    let changed: PartitionChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
+    let changed: CustomerChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
     let running = if changed.running.is_empty() { "none".to_owned() } else { changed.running.join(", ") };
     println!("resumed {name}; servers that run: {}", plain(&running));
     require_settled(&changed, "started")
@@ -182,7 +182,7 @@ fn waiting_path(name: &str, verb: &str) -> String {
     format!("{}/{verb}?wait={WAIT_SECONDS}", resource_path("partitions", name))
 }
 
-fn require_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure> {
+fn require_settled(changed: &CustomerChanged, wanted: &str) -> Result<(), Failure> {
     if changed.pending.is_empty() {
         return Ok(());
     }
@@ -196,7 +196,7 @@ fn require_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failu
 /// An empty customer goes at once. Without a terminal and without `is_sure`, another is refused.
 pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
-    let shown = match get::<PartitionQuotas>(host, &path) {
+    let shown = match get::<CustomerQuotas>(host, &path) {
         Err(refusal @ Failure::Refused(_)) if is_purged => {
             return deleted::purge_customer(host, name, is_sure, refusal);
         }
@@ -224,9 +224,9 @@ pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Re
     let (rest, option) =
         if is_purged { ("", "&purge=true") } else { (" You can undo this for seven days.", "") };
     deleted::confirm(&format!("Its usage stays.{rest}"), &stored, is_sure)?;
-    let changed: PartitionChanged =
+    let changed: CustomerChanged =
         send_empty(host, "DELETE", &format!("{path}?contents=true{option}&wait={WAIT_SECONDS}"))?;
-    if changed.state != PartitionState::Removed {
+    if changed.state != CustomerState::Removed {
         return Err(anyhow::anyhow!(
             "{stored} is still being removed; `palisade customer show {stored}` lists what is left"
         )
@@ -240,8 +240,8 @@ pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Re
 }
 
 /// A line for each kind of thing that a customer has.
-pub(super) fn contents_text(contents: &PartitionContents) -> Vec<String> {
-    let PartitionContents { servers, copies, jobs, networks, users, roles, tokens } = contents;
+pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
+    let CustomerContents { servers, copies, jobs, networks, users, roles, tokens } = contents;
     let line = |(what, names): (&str, &Vec<String>)| {
         (!names.is_empty()).then(|| format!("{what}: {}", plain(&names.join(", "))))
     };

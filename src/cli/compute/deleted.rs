@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 
 use api_types::access::Written;
-use api_types::compute::{DeletedServer, PartitionUndeleted, PostUndelete, RemovedPartition, Server};
+use api_types::compute::{DeletedServer, CustomerUndeleted, PostUndelete, RemovedCustomer, Server};
 
 use super::customers::WAIT_SECONDS;
 use super::server::ServerWaitArguments;
@@ -19,7 +19,7 @@ const SERVER_TABLE: Table<DeletedServer, 7> = Table {
         [
             plain(&own.name),
             short_id(&own.id).to_string(),
-            plain(&own.partition) + if own.partition_removed { " (removed)" } else { "" },
+            plain(&own.customer) + if own.customer_removed { " (removed)" } else { "" },
             plain(&own.host.name),
             format_time(&own.deleted_at),
             own.data_from.as_ref().map_or_else(|| "when its host is back".to_owned(), format_time),
@@ -29,7 +29,7 @@ const SERVER_TABLE: Table<DeletedServer, 7> = Table {
     empty: "no deleted servers are kept",
 };
 
-const CUSTOMER_TABLE: Table<RemovedPartition, 5> = Table {
+const CUSTOMER_TABLE: Table<RemovedCustomer, 5> = Table {
     headings: ["CUSTOMER", "ID", "REMOVED", "KEPT UNTIL", "SERVERS"],
     row: |own| {
         let [removed, until] = [&own.removed_at, &own.until].map(format_time);
@@ -128,7 +128,7 @@ pub(super) fn purge_customer(
     is_sure: bool,
     no_live_one: Failure,
 ) -> Result<(), Failure> {
-    let all: Vec<RemovedPartition> = all_pages(host, "/removed-partitions", "")?;
+    let all: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
     let found = all.iter().find(|own| own.name == typed || own.id == typed).ok_or(no_live_one)?;
     let name = plain(&found.name);
     confirm(
@@ -143,7 +143,7 @@ pub(super) fn purge_customer(
 
 pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Result<(), Failure> {
     let path = format!("{}/undelete?wait={WAIT_SECONDS}", resource_path("removed-partitions", name));
-    let back: PartitionUndeleted = send(host, "POST", &path, &PostUndelete { name: new.cloned() })?;
+    let back: CustomerUndeleted = send(host, "POST", &path, &PostUndelete { name: new.cloned() })?;
     let name = plain(&back.name);
     if !back.complete {
         return Err(

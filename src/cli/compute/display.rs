@@ -50,7 +50,7 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
             format_bytes(server.memory_bytes),
             super::service::phones_cell(&server.service),
             server.service.calls.map(|count| count.to_string()).unwrap_or_default(),
-            plain(&server.partition),
+            plain(&server.customer),
             recovery_cell(server),
             text_or_empty(server.service.pbx.as_ref()),
         ]
@@ -245,7 +245,7 @@ pub(super) fn print_server_details(
         ),
         ("task", server.task.as_deref().map(short_id).unwrap_or_default()),
         ("host", plain(&server.host.name)),
-        ("customer", plain(&server.partition)),
+        ("customer", plain(&server.customer)),
         ("engine", format!("{}, from {}", plain(server.engine.as_str()), plain(&server.template))),
         ("memory", format!("{}{in_use}", format_bytes(server.memory_bytes))),
         ("processors", server.cpus.map(|cpus| format!("{cpus} at most")).unwrap_or_default()),

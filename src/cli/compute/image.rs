@@ -72,11 +72,11 @@ pub enum Command {
 #[derive(Args)]
 pub struct OfferArguments {
     /// Let these customers make servers from the image
-    #[arg(long = "customers", value_name = "A,B", value_delimiter = ',')]
-    partitions: Vec<String>,
+    #[arg(id = "partitions", long = "customers", value_name = "A,B", value_delimiter = ',')]
+    customers: Vec<String>,
     /// Let every customer make servers from the image
-    #[arg(long = "all-customers", conflicts_with = "partitions")]
-    all_partitions: bool,
+    #[arg(id = "all_partitions", long = "all-customers", conflicts_with = "partitions")]
+    all_customers: bool,
 }
 
 pub fn run(command: &Command) -> Result<(), Failure> {
@@ -88,8 +88,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 from_server: from_server.clone(),
                 host: on.clone(),
                 pool: pool.clone(),
-                offered_to_all: offer.all_partitions,
-                offered_to: offer.partitions.clone(),
+                offered_to_all: offer.all_customers,
+                offered_to: offer.customers.clone(),
             };
             if wait.wait_for_task(host, &send(host, "POST", "/images", &form)?)?.is_some() {
                 let usage = match log_format::event::Image::is_iso(&form.source) {
@@ -105,14 +105,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Offer { image: NameArguments { name, host }, offer } => {
             let form = PatchImage {
-                offered_to_all: Some(offer.all_partitions),
-                offered_to: Some(offer.partitions.clone()),
+                offered_to_all: Some(offer.all_customers),
+                offered_to: Some(offer.customers.clone()),
             };
             submit(host, "PATCH", &resource_path("images", name), &form)?;
-            match offer.partitions.as_slice() {
-                _ if offer.all_partitions => println!("every customer sees the image {name}"),
+            match offer.customers.as_slice() {
+                _ if offer.all_customers => println!("every customer sees the image {name}"),
                 [] => println!("only the provider sees the image {name}"),
-                partitions => println!("the image {name} is offered to {}", partitions.join(", ")),
+                customers => println!("the image {name} is offered to {}", customers.join(", ")),
             }
         }
         Command::Remove(NameArguments { name, host }) => {

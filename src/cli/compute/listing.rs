@@ -18,8 +18,8 @@ const SORT_KEYS: [&str; 12] = [
 #[derive(Args)]
 pub struct Arguments {
     /// Only the servers of this customer
-    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    customer: Option<String>,
     /// Only the servers on this host
     #[arg(long = "host", value_name = "HOST", value_parser = named)]
     on: Option<String>,
@@ -51,13 +51,13 @@ pub struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { partition, on, search, pbx, state, only, sort, reverse, deleted, list } = arguments;
+    let Arguments { customer, on, search, pbx, state, only, sort, reverse, deleted, list } = arguments;
     if *deleted {
         return super::deleted::list_servers(list);
     }
     let List { format, host } = list;
     let filter = more_parameters(&[
-        ("partition", partition.as_deref()),
+        ("partition", customer.as_deref()),
         ("host", on.as_deref()),
         ("q", search.as_deref()),
         ("pbx", pbx.as_deref()),

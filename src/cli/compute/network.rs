@@ -37,7 +37,7 @@ const TABLE: Table<ServerNetwork, 16> = Table {
             plain(&network.range),
             plain(&network.bridge),
             plain(&network.gateway),
-            plain(&network.partition),
+            plain(&network.customer),
             network.servers.to_string(),
             text_or_empty(network.next_free_address.as_ref()),
             if network.decoys { "on" } else { "off" }.to_owned(),
@@ -137,8 +137,8 @@ pub struct Add {
     #[arg(long, value_name = "ADDRESS")]
     gateway: Option<String>,
     /// The customer that owns the network [default: system]
-    #[arg(long = "customer", value_name = "NAME")]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME")]
+    customer: Option<String>,
     /// Use the unused addresses as decoys: a source that calls one counts as a scanner. Only
     /// for a range that contains no other machines
     #[arg(long)]
@@ -303,7 +303,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         range,
         bridge,
         gateway,
-        partition,
+        customer,
         decoys,
         dns,
         nat,
@@ -317,7 +317,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         range: range.clone(),
         bridge: bridge.clone(),
         gateway: gateway.clone(),
-        partition: partition.clone(),
+        customer: customer.clone(),
         decoys: *decoys,
         dns: dns.clone().unwrap_or_default(),
         nat: *nat,

@@ -40,18 +40,18 @@ pub struct Arguments {
     #[arg(long, value_name = "SERVER", value_parser = named)]
     of: Option<String>,
     /// Only the outages of this customer
-    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    customer: Option<String>,
     #[command(flatten)]
     period: Period,
     #[command(flatten)]
     list: List,
 }
 
-pub fn run(Arguments { of, partition, period, list }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { of, customer, period, list }: &Arguments) -> Result<(), Failure> {
     period.check()?;
     let [since, until] = [period.since, period.until].map(|time| time.map(exact));
-    let wanted = [("vps", of), ("partition", partition), ("since", &since), ("until", &until)];
+    let wanted = [("vps", of), ("partition", customer), ("since", &since), ("until", &until)];
     let query = query_string(&wanted.map(|(name, value)| (name, value.as_deref())));
     let separator = if query.is_empty() { "" } else { "&" };
     TABLE.print_lists(&list.host, &[format!("/outages?{query}{separator}")], list.format)

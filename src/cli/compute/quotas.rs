@@ -2,7 +2,7 @@
 //! can give.
 
 use api_types::compute::{
-    Amounts, ClusterCapacity, HostCapacity, PartitionLimits, PartitionQuotas, PartitionState, PatchPartition,
+    Amounts, ClusterCapacity, HostCapacity, CustomerLimits, CustomerQuotas, CustomerState, PatchCustomer,
     PutCapacity,
 };
 use clap::{Args, Subcommand};
@@ -95,7 +95,7 @@ pub enum Capacity {
 
 impl Quotas {
     /// The request for the quotas that are given.
-    pub(super) fn form(&self) -> Result<PatchPartition, Failure> {
+    pub(super) fn form(&self) -> Result<PatchCustomer, Failure> {
         let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| amount);
         if let Some(Amount(Some(cpus))) =
             self.cpus.filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
@@ -104,7 +104,7 @@ impl Quotas {
                 "'{cpus}' is no number of processors; use one such as 8 or 1.5"
             )));
         }
-        Ok(PatchPartition {
+        Ok(PatchCustomer {
             servers: given(self.servers),
             memory_bytes: given(self.memory),
             cpus: self.cpus.map(|Amount(cpus)| cpus),
@@ -116,24 +116,24 @@ impl Quotas {
             swap_bytes: given(self.swap),
             io_mbps: self.io_mbps.map(|Amount(most)| most),
             bandwidth_mbps: self.bandwidth_mbps.map(|Amount(most)| most),
-            ..PatchPartition::default()
+            ..PatchCustomer::default()
         })
     }
 }
 
-pub fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure> {
-    let answer: Received<PartitionQuotas> = get(host, &resource_path("partitions", partition))?;
+pub fn show(host: &Host, customer: &str, format: Format) -> Result<(), Failure> {
+    let answer: Received<CustomerQuotas> = get(host, &resource_path("partitions", customer))?;
     match format {
-        Format::Text => print_partition(&answer),
+        Format::Text => print_customer(&answer),
         Format::Json => output::indented(&answer),
     }
     Ok(())
 }
 
-fn print_partition(partition: &PartitionQuotas) {
-    super::customers::print_description(partition);
-    QUOTA_TABLE.print_text(&quota_rows(partition));
-    let PartitionLimits { processes, swap_bytes, io_mbps, bandwidth_mbps } = partition.limits;
+fn print_customer(customer: &CustomerQuotas) {
+    super::customers::print_description(customer);
+    QUOTA_TABLE.print_text(&quota_rows(customer));
+    let CustomerLimits { processes, swap_bytes, io_mbps, bandwidth_mbps } = customer.limits;
     let limits = [
         processes.map(|most| format!("{most} processes")),
         swap_bytes.map(|most| format!("{} of swap", format_bytes(most))),
@@ -144,23 +144,23 @@ fn print_partition(partition: &PartitionQuotas) {
     if !limits.is_empty() {
         println!("\neach server that the customer makes gets at most {}", limits.join(", "));
     }
-    if let Some(since) = &partition.suspended_since {
-        let reason = partition.reason.as_deref().filter(|reason| !reason.is_empty());
+    if let Some(since) = &customer.suspended_since {
+        let reason = customer.reason.as_deref().filter(|reason| !reason.is_empty());
         let reason = reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default();
-        let state = if partition.state == PartitionState::Removing {
+        let state = if customer.state == CustomerState::Removing {
             "being removed, and suspended"
         } else {
             "suspended"
         };
         println!("\n{state} since {}{reason}", super::format_time(since));
     }
-    let contents = partition.contents.as_ref().map(super::customers::contents_text).unwrap_or_default();
+    let contents = customer.contents.as_ref().map(super::customers::contents_text).unwrap_or_default();
     if !contents.is_empty() {
         println!("\n{}", contents.join("\n"));
     }
 }
 
-fn quota_rows(PartitionQuotas { quota, used, set, .. }: &PartitionQuotas) -> Vec<[String; 3]> {
+fn quota_rows(CustomerQuotas { quota, used, set, .. }: &CustomerQuotas) -> Vec<[String; 3]> {
     let quotas = quota.as_ref().map(amounts_text);
     let row = |(place, (name, used)): (usize, (&str, String))| {
         let quota = quotas.as_ref().and_then(|all| all.get(place)).map(|(_, quota)| {

@@ -63,7 +63,7 @@ impl Target {
             to: self.to.clone(),
             to_site: self.to_site.clone(),
             servers: job.servers.clone(),
-            partition: job.partition.clone(),
+            customer: job.customer.clone(),
         };
         send(host, "POST", "/links/measure", &form)
     }

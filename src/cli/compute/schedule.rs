@@ -105,8 +105,8 @@ pub struct Options {
     #[arg(id = "vps", long = "servers", value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
     servers: Option<Vec<String>>,
     /// Include all servers of this customer
-    #[arg(long = "customer", value_name = "NAME")]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME")]
+    customer: Option<String>,
     /// Limit the transfer rate, in Mbps; 0 means no limit
     #[arg(long, value_name = "MBPS")]
     limit_mbps: Option<u32>,
@@ -119,7 +119,7 @@ impl Options {
             at: self.at.clone(),
             time_zone: self.time_zone.clone(),
             servers: self.servers.clone(),
-            partition: self.partition.clone(),
+            customer: self.customer.clone(),
             limit_mbps: self.limit_mbps,
             ..PostSchedule::default()
         }

@@ -299,8 +299,8 @@ pub struct Create {
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
     /// The customer that owns the server [default: system]
-    #[arg(long = "customer", value_name = "NAME")]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME")]
+    customer: Option<String>,
     /// lxc for a container, qemu for a VM [default: lxc]
     #[arg(long, value_parser = ["lxc", "qemu"])]
     engine: Option<String>,
@@ -392,8 +392,8 @@ struct Changes {
     #[arg(long, value_name = "PREFIXES")]
     trunk_prefix: Option<String>,
     /// Give the server, with its snapshots and backups, to this customer
-    #[arg(long = "customer", value_name = "NAME")]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME")]
+    customer: Option<String>,
     /// The server's memory, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
@@ -551,7 +551,7 @@ impl Create {
             priority: self.priority,
             host: self.on.clone(),
             pool: self.pool.clone(),
-            partition: self.partition.clone(),
+            customer: self.customer.clone(),
             engine: word(&self.engine),
             allow_emulation: self.allow_emulation,
             start: Some(!self.no_start),
@@ -687,7 +687,7 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
         limits.allowed_after(|| Ok(present.allowed_addresses.clone()), &changes.disallow_address)?;
     let changes_rules = !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some();
     Ok(PatchServer {
-        partition: changes.partition.clone(),
+        customer: changes.customer.clone(),
         memory_bytes: changes.memory,
         cpus: changes.cpus.map(Cpus::number),
         grace_seconds: changes.grace,
@@ -741,7 +741,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
             "{name} now drops emergency calls too; --trunks home stops only foreign and premium numbers"
         );
     }
-    if changes.partition.is_some() {
+    if changes.customer.is_some() {
         super::forwards::print_lost(get::<Server>(host, &read_path)?.lost.as_ref());
     }
     Ok(())

@@ -117,8 +117,8 @@ pub struct Invite {
     #[command(flatten)]
     policy: PolicyArgs,
     /// The customer that owns the replicas [default: system]
-    #[arg(long = "customer", value_name = "NAME")]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME")]
+    customer: Option<String>,
     /// The host that receives the replicas [default: the present one, or else the host that
     /// receives this command]
     #[arg(long = "host", value_name = "HOST")]
@@ -178,13 +178,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn invite(
-    Invite { site: SiteArguments { name, host }, policy, partition, on, address }: &Invite,
+    Invite { site: SiteArguments { name, host }, policy, customer, on, address }: &Invite,
 ) -> Result<(), Failure> {
     let form = PostSiteInvitation {
         name: name.clone(),
         quota_bytes: policy.quota,
         keep_days: policy.keep_days,
-        partition: partition.clone(),
+        customer: customer.clone(),
         host: on.clone(),
         address: address.clone(),
     };

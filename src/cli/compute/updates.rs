@@ -55,8 +55,8 @@ pub struct Arguments {
     #[arg(long)]
     all: bool,
     /// Update this customer's servers that are switched on
-    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    customer: Option<String>,
     /// With --all or --customer: only those with this text in the name and version of their PBX
     #[arg(long, value_name = "TEXT", conflicts_with = "name")]
     pbx: Option<String>,
@@ -123,8 +123,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if *no_wait { Ok(()) } else { follow(host, &batch.id) }
 }
 
-fn switched_on(Arguments { partition, pbx, host, .. }: &Arguments) -> Result<Vec<String>, Failure> {
-    let filter = more_parameters(&[("partition", partition.as_deref()), ("pbx", pbx.as_deref())]);
+fn switched_on(Arguments { customer, pbx, host, .. }: &Arguments) -> Result<Vec<String>, Failure> {
+    let filter = more_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |which: &str| {
         let names: List<ServerName> = get(host, &format!("/vps-names?{which}{filter}"))?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|own| own.id)))

@@ -30,7 +30,7 @@ const TABLE: Table<UsageRow, 12> = Table {
     row: |row| {
         let most = |most: Option<u32>| most.map(|most| most.to_string()).unwrap_or_default();
         [
-            if row.removed { format!("{} (removed)", row.partition) } else { row.partition.clone() },
+            if row.removed { format!("{} (removed)", row.customer) } else { row.customer.clone() },
             row.server.clone().unwrap_or("(all)".to_owned()),
             format!("{:.2}", row.running_hours),
             format!("{:.2}", row.cpu_seconds / 3_600.0),
@@ -52,8 +52,8 @@ const TABLE: Table<UsageRow, 12> = Table {
 #[derive(Args)]
 pub struct Arguments {
     /// Only this customer, which may have been removed
-    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
-    partition: Option<String>,
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    customer: Option<String>,
     /// A month, such as 2027-01 [default: the present one]
     #[arg(long, value_name = "YYYY-MM")]
     month: Option<String>,
@@ -96,11 +96,11 @@ struct RowOfMonth<'a> {
     closed: bool,
 }
 
-pub fn run(Arguments { partition, month, set_time_zone, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { customer, month, set_time_zone, format, host }: &Arguments) -> Result<(), Failure> {
     if let Some(time_zone) = set_time_zone.clone() {
         output::aside(|| submit(host, "PUT", "/usage/time-zone", &PutUsageTimeZone { time_zone }))?;
     }
-    let query = query_string(&[("partition", partition.as_deref()), ("month", month.as_deref())]);
+    let query = query_string(&[("partition", customer.as_deref()), ("month", month.as_deref())]);
     let answer: Received<WithServers> = get(host, &format!("/usage?{query}"))?;
     let servers = answer.servers.iter().map(|row| row.typed.clone()).collect();
     let usage = MonthUsage { servers, ..answer.rest.clone() };
@@ -121,13 +121,13 @@ pub fn run(Arguments { partition, month, set_time_zone, format, host }: &Argumen
 }
 
 fn print_table(usage: &MonthUsage) {
-    let of_partition = |sums: &UsageRow| {
+    let of_customer = |sums: &UsageRow| {
         let mut rows =
-            Vec::from_iter(usage.servers.iter().filter(|row| row.partition_id == sums.partition_id).cloned());
+            Vec::from_iter(usage.servers.iter().filter(|row| row.customer_id == sums.customer_id).cloned());
         rows.extend((1 < rows.len()).then(|| sums.clone()));
         rows
     };
-    TABLE.print_text(&Vec::from_iter(usage.partitions.iter().flat_map(of_partition)));
+    TABLE.print_text(&Vec::from_iter(usage.customers.iter().flat_map(of_customer)));
     let state = if usage.closed { "is closed" } else { "is open, and can still grow" };
     println!(
         "{} ({}) {state}. Memory, disk and backups are in GiB hours; phones and calls are the most at once",

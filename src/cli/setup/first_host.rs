@@ -129,7 +129,7 @@ impl Steps<'_> {
         let form = PostUser {
             email: Some(email.clone()),
             role,
-            partitions: Some(Vec::new()),
+            customers: Some(Vec::new()),
             ..PostUser::default()
         };
         let written: UserWritten = send(self.host, "POST", "/users", &form)?;

@@ -73,8 +73,8 @@ pub struct Add {
     role: String,
     /// Customers for which the role applies. Hosts, blocks, lists and settings are in system
     /// [default: all, if the role allows that]
-    #[arg(long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
-    partitions: Vec<String>,
+    #[arg(id = "partitions", long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    customers: Vec<String>,
     #[command(flatten)]
     contact: Contact,
     /// Add the user as suspended
@@ -100,11 +100,11 @@ pub struct Edit {
     #[arg(long)]
     role: Option<String>,
     /// Customers that replace the present ones
-    #[arg(long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
-    partitions: Vec<String>,
+    #[arg(id = "partitions", long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    customers: Vec<String>,
     /// Let the role apply for all customers
-    #[arg(long = "all-customers", conflicts_with = "partitions")]
-    all_partitions: bool,
+    #[arg(id = "all_partitions", long = "all-customers", conflicts_with = "partitions")]
+    all_customers: bool,
     /// New e-mail address
     #[arg(long = "email", value_name = "EMAIL")]
     new_email: Option<String>,
@@ -157,11 +157,11 @@ fn show(user: &User) -> Result<(), Failure> {
 }
 
 fn add(arguments: &Add) -> Result<(), Failure> {
-    let Add { role, partitions, contact, suspended, password_stdin, send_link: _, no_mail, user } = arguments;
+    let Add { role, customers, contact, suspended, password_stdin, send_link: _, no_mail, user } = arguments;
     let body = PostUser {
         email: Some(user.email.clone()),
         role: Some(role.clone()),
-        partitions: Some(partitions.clone()),
+        customers: Some(customers.clone()),
         status: suspended.then_some(UserStatus::Suspended),
         password: password_stdin.then(secret::password).transpose()?,
         ..contact.form().into()
@@ -179,9 +179,9 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     user.print_link(link, mailed)
 }
 
-fn edit(Edit { role, partitions, all_partitions, new_email, contact, user }: &Edit) -> Result<(), Failure> {
-    let partitions = (*all_partitions || !partitions.is_empty()).then(|| partitions.clone());
-    let body = PutUser { email: new_email.clone(), role: role.clone(), partitions, ..contact.form() };
+fn edit(Edit { role, customers, all_customers, new_email, contact, user }: &Edit) -> Result<(), Failure> {
+    let customers = (*all_customers || !customers.is_empty()).then(|| customers.clone());
+    let body = PutUser { email: new_email.clone(), role: role.clone(), customers, ..contact.form() };
     if body == PutUser::default() {
         return Err(Failure::Usage(
             "say what to change, as in --role viewer; --help lists the options".to_owned(),
@@ -249,8 +249,8 @@ impl Contact {
 }
 
 fn summary(UserWritten { user, .. }: &UserWritten) -> String {
-    let partitions = joined(&user.partitions, "all customers");
-    format!("{}: {} for {partitions}", plain(&user.email), plain(&user.role))
+    let customers = joined(&user.customers, "all customers");
+    format!("{}: {} for {customers}", plain(&user.email), plain(&user.role))
 }
 
 fn row(user: &access::User) -> [String; 8] {
@@ -265,7 +265,7 @@ fn row(user: &access::User) -> [String; 8] {
         user.name.clone(),
         user.status.to_string(),
         user.role.clone(),
-        joined(&user.partitions, "(all)"),
+        joined(&user.customers, "(all)"),
         sign_in.to_owned(),
         user.tokens.to_string(),
         or_never(user.signed_in_at.as_ref()),

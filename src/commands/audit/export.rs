@@ -84,7 +84,7 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn may_prove(host: &Host) -> Result<bool, Failure> {
-    let has_all = requests::get::<Me>(host, "/me")?.all_partitions;
+    let has_all = requests::get::<Me>(host, "/me")?.all_customers;
     if !has_all {
         eprintln!("these are the records of your customers; their proof needs a user with all customers");
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use api_types::List;
 use api_types::cluster::HostName;
 use api_types::compute::{
-    Dataset, Image, Partition, Schedule, ScheduleKind, Site, Template, Server, ServerNetwork, Task,
+    Dataset, Image, Customer, Schedule, ScheduleKind, Site, Template, Server, ServerNetwork, Task,
 };
 use clap::{Args, Command, FromArgMatches};
 use cli::requests::get;
@@ -35,7 +35,7 @@ pub(super) enum Kind {
     Networks,
     Templates,
     Images,
-    Partitions,
+    Customers,
     Sites,
 }
 
@@ -51,7 +51,7 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         (_, "dataset", _) => Kind::Datasets,
         (_, "network", "NAME") if group != "settings endpoints" => Kind::Networks,
         (_, "template", _) => Kind::Templates,
-        (_, "partition" | "partitions", _) => Kind::Partitions,
+        (_, "partition" | "partitions", _) => Kind::Customers,
         (_, "to_site" | "site", _) => Kind::Sites,
         ("tasks", "id", _) => Kind::Tasks,
         _ if id != "name" || MAKING.contains(&verb) || path == "server import" => return None,
@@ -61,7 +61,7 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         ("backup dataset", ..) => Kind::Datasets,
         ("network", ..) => Kind::Networks,
         ("image", ..) => Kind::Images,
-        ("customer", ..) => Kind::Partitions,
+        ("customer", ..) => Kind::Customers,
         ("template", ..) => Kind::Templates,
         ("site", ..) => Kind::Sites,
         _ => return None,
@@ -116,7 +116,7 @@ fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
         Kind::Networks => on_all_pages(host, "/networks", |network: ServerNetwork| network.name),
         Kind::Templates => on_one_page(host, "/templates", |template: Template| template.name),
         Kind::Images => on_all_pages(host, "/images", |image: Image| image.name),
-        Kind::Partitions => on_one_page(host, "/partitions", |partition: Partition| partition.name),
+        Kind::Customers => on_one_page(host, "/partitions", |customer: Customer| customer.name),
         Kind::Sites => on_one_page(host, "/sites", |site: Site| site.name),
     }
 }

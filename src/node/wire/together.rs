@@ -38,14 +38,14 @@ fn part(message: &proto::Part) -> Result<Part, WireError> {
 
 #[cfg(test)]
 mod tests {
-    use log_format::event::PartitionCreated;
+    use log_format::event::CustomerCreated;
     use projections::decide::ComputeCommand;
 
     use super::*;
 
     #[test]
     fn parts_arrive_as_they_were_sent_unless_they_have_parts() {
-        let created = CommandBody::account(PartitionCreated { partition: "acme".to_owned() });
+        let created = CommandBody::account(CustomerCreated { customer: "acme".to_owned() });
         let overbooking = CommandBody::compute(ComputeCommand::SetOverbooking(150));
         let settings = CommandBody::ChangeSettings { expected_version: 4, changes: Vec::new() };
         let server = Part { member: "server".to_owned(), body: overbooking };

@@ -82,10 +82,10 @@ fn attacks_and_their_days_are_mailed() {
 fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
     let server = SmtpServer::start();
     let mut cluster = server.with_cluster(1);
-    for partition in ["bank", "shop"] {
-        cluster.run(0, &format!("customer add {partition} --admin it@{partition}.example"));
+    for customer in ["bank", "shop"] {
+        cluster.run(0, &format!("customer add {customer} --admin it@{customer}.example"));
         let (path, body) = (
-            format!("/users/it@{partition}.example/notifications"),
+            format!("/users/it@{customer}.example/notifications"),
             &json!({ "each_attack": true, "daily_summary": true }),
         );
         let chosen =

@@ -96,10 +96,10 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
         return;
     };
     lab.add_pools("1G");
-    for (partition, address) in [("bank", OWN), ("shop", NEIGHBOUR)] {
-        lab.run(&format!("customer add {partition}"));
-        let place = format!("--customer {partition} --host host1 --network LAN --address {address}");
-        lab.run(&format!("server add {partition}1 --template registrar --grace 1 {place}"));
+    for (customer, address) in [("bank", OWN), ("shop", NEIGHBOUR)] {
+        lab.run(&format!("customer add {customer}"));
+        let place = format!("--customer {customer} --host host1 --network LAN --address {address}");
+        lab.run(&format!("server add {customer}1 --template registrar --grace 1 {place}"));
     }
     wait_until("both answer", || answers(&lab, OWN) && answers(&lab, NEIGHBOUR));
     own_countries_and_lists_hold_at_the_own_server(&lab);

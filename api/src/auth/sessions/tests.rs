@@ -93,9 +93,9 @@ fn the_session_unused_for_longest_makes_room() {
 #[test]
 fn customers_displace_neither_the_provider_nor_a_quieter_customer() {
     let (mut sessions, mut now, mut opened) = (Sessions::default(), Instant::now(), 0);
-    let mut open = |partitions: &[String]| {
+    let mut open = |customers: &[String]| {
         (opened, now) = (opened + 1, now + Duration::from_millis(1));
-        sessions.open(session(opened, now), partitions, now);
+        sessions.open(session(opened, now), customers, now);
         id(opened)
     };
     let oldest = [open(&[]), open(&["quiet".to_owned()])];

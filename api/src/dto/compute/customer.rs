@@ -4,20 +4,20 @@ use std::net::IpAddr;
 
 use api_types::Time;
 use api_types::compute::{
-    BlockCause, CountryPolicy, ForgottenLine, PartitionAddress, PartitionBlock, PartitionContents,
-    PartitionCountries, PartitionListEntry,
+    BlockCause, CountryPolicy, ForgottenLine, CustomerAddress, CustomerBlock, CustomerContents,
+    CustomerCountries, CustomerListEntry,
 };
 use ipnet::IpNet;
 use log_format::event::{GeoProtection, SnapshotPurpose};
-use projections::decide::{Contents, PartitionEntry};
+use projections::decide::{Contents, CustomerEntry};
 use projections::read::{self, Cause};
 
-pub(super) fn partition_contents(contents: &Contents<'_>) -> PartitionContents {
+pub(super) fn customer_contents(contents: &Contents<'_>) -> CustomerContents {
     let Contents { servers, copies, jobs, networks, users, roles, tokens } = contents;
     let copies = copies
         .iter()
         .filter(|point| !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));
-    PartitionContents {
+    CustomerContents {
         servers: servers.iter().map(|server| server.profile.name.clone()).collect(),
         copies: copies.count(),
         jobs: jobs.iter().map(|plan| plan.schedule.name.clone()).collect(),
@@ -28,14 +28,14 @@ pub(super) fn partition_contents(contents: &Contents<'_>) -> PartitionContents {
     }
 }
 
-pub(crate) fn partition_address(
-    partition: &str,
-    ruling: &read::PartitionRuling,
+pub(crate) fn customer_address(
+    customer: &str,
+    ruling: &read::CustomerRuling,
     country: Option<log_format::event::Country>,
     has_phones: bool,
-) -> PartitionAddress {
-    PartitionAddress {
-        partition: partition.to_owned(),
+) -> CustomerAddress {
+    CustomerAddress {
+        customer: customer.to_owned(),
         address: ruling.address.to_string(),
         country: country.map(|country| country.to_string()),
         outcome: ruling.outcome.name().into(),
@@ -44,7 +44,7 @@ pub(crate) fn partition_address(
         can_unblock: ruling.outcome.yields_to_unblock(),
         until: ruling.outcome.until().map(Time::from),
         cause: ruling.cause.map(block_cause),
-        sentence: ruling.sentence(partition),
+        sentence: ruling.sentence(customer),
     }
 }
 
@@ -63,11 +63,11 @@ fn block_cause(cause: Cause) -> BlockCause {
     }
 }
 
-pub(crate) fn partition_block(
-    block: &read::PartitionBlock<'_>,
+pub(crate) fn customer_block(
+    block: &read::CustomerBlock<'_>,
     country: Option<log_format::event::Country>,
-) -> PartitionBlock {
-    PartitionBlock {
+) -> CustomerBlock {
+    CustomerBlock {
         address: network_text(block.row.network()),
         port: block.row.scope.port(),
         system: block.row.system().map(|system| system.to_string()),
@@ -92,14 +92,14 @@ pub(crate) fn forgotten_line(line: read::StaleDevice<'_>) -> ForgottenLine {
     }
 }
 
-pub(crate) fn partition_list_entry((network, entry): (IpNet, &PartitionEntry)) -> PartitionListEntry {
+pub(crate) fn customer_list_entry((network, entry): (IpNet, &CustomerEntry)) -> CustomerListEntry {
     let (since, until) = (entry.since.into(), entry.until.map(Time::from));
-    PartitionListEntry { network: network_text(network), since, until, note: entry.note.visible() }
+    CustomerListEntry { network: network_text(network), since, until, note: entry.note.visible() }
 }
 
-pub(crate) fn partition_countries(geo: &GeoProtection, has_database: bool) -> PartitionCountries {
+pub(crate) fn customer_countries(geo: &GeoProtection, has_database: bool) -> CustomerCountries {
     let policy = if geo.is_on { geo.policy.name().into() } else { CountryPolicy::Off };
-    PartitionCountries {
+    CustomerCountries {
         policy,
         countries: geo.countries.iter().map(ToString::to_string).collect(),
         has_database,

@@ -1,7 +1,7 @@
 //! Deleted servers and removed customers that can come back.
 
 use api_types::Time;
-use api_types::compute::{DeletedServer, RemovedPartition};
+use api_types::compute::{DeletedServer, RemovedCustomer};
 use projections::decide::{Job, KeptCustomer, KeptServer};
 
 use super::ComputeView;
@@ -12,8 +12,8 @@ impl ComputeView<'_> {
         DeletedServer {
             id: kept.server.id.to_string(),
             name: kept.server.profile.name.clone(),
-            partition: owner.map_or(&kept.server.profile.partition, |owner| &owner.name).clone(),
-            partition_removed: owner.is_some(),
+            customer: owner.map_or(&kept.server.profile.customer, |owner| &owner.name).clone(),
+            customer_removed: owner.is_some(),
             host: self.host(point.map_or(&kept.server.place, |point| &point.place).host),
             deleted_at: kept.deleted_at.into(),
             until: kept.until.into(),
@@ -21,9 +21,9 @@ impl ComputeView<'_> {
         }
     }
 
-    pub(crate) fn removed_partition(self, customer: &KeptCustomer) -> RemovedPartition {
+    pub(crate) fn removed_customer(self, customer: &KeptCustomer) -> RemovedCustomer {
         let servers = customer.servers.keys().filter_map(|id| self.compute.kept_server(*id));
-        RemovedPartition {
+        RemovedCustomer {
             id: customer.removed_at.nanos().to_string(),
             name: customer.name.clone(),
             removed_at: customer.removed_at.into(),

@@ -23,7 +23,7 @@ impl ComputeView<'_> {
     }
 
     fn command_that_allows(self, server: &decide::Server, packet: Filtered) -> Option<String> {
-        let (name, partition) = (&server.profile.name, &server.profile.partition);
+        let (name, customer) = (&server.profile.name, &server.profile.customer);
         Some(match packet {
             Filtered::Mac(_) | Filtered::Address(_) => {
                 format!("palisade server set {name} --allow-address {}", packet.value()?)
@@ -36,7 +36,7 @@ impl ComputeView<'_> {
                 format!("palisade network set {network} --reach-console on")
             }
             // The other customer's network is not named, since this customer reads the answer.
-            Filtered::ClosedNetwork(_) => format!("palisade network set NETWORK --open-to {partition}"),
+            Filtered::ClosedNetwork(_) => format!("palisade network set NETWORK --open-to {customer}"),
             Filtered::Host(address, port) => command_that_opens(server, address, port)?,
             // A trunk or a phone needs more than one port.
             Filtered::PrivateNetwork(address, _) => command_that_opens(server, address, 0)?,

@@ -9,7 +9,7 @@ use super::{ComputeView, escape_for_display};
 impl ComputeView<'_> {
     pub(crate) fn image(self, AddedImage { image, places }: &AddedImage, rights: &Rights) -> Image {
         let is_provider = rights.reaches(SYSTEM);
-        let named: &[String] = if let ImageOffer::Partitions(names) = &image.offer { names } else { &[] };
+        let named: &[String] = if let ImageOffer::Customers(names) = &image.offer { names } else { &[] };
         let place = |at: &PoolRef| ImagePlace { host: self.host(at.host), pool: at.pool.clone() };
         Image {
             id: image.id.to_string(),

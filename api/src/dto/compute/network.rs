@@ -22,7 +22,7 @@ impl ComputeView<'_> {
         rights: &projections::decide::Rights,
     ) -> ServerNetwork {
         let is_own = |server: &&Server| {
-            rights.reaches(&server.profile.partition)
+            rights.reaches(&server.profile.customer)
                 && server.profile.addresses().any(|own| network.range.contains(&own.address))
         };
         let mut shown = self.network(network);
@@ -147,7 +147,7 @@ impl ComputeView<'_> {
             hosts_for_servers(self.views).filter(|host| self.compute.lacks_route(*host, network));
         ServerNetwork {
             name: network.name.clone(),
-            partition: network.partition.clone(),
+            customer: network.customer.clone(),
             range: network.range.to_string(),
             bridge: network.bridge.clone(),
             own: self.compute.is_own(network),
@@ -164,7 +164,7 @@ impl ComputeView<'_> {
             reaches: self.compute.reaches_of(network).iter().map(ToString::to_string).collect(),
             offered_to: match self.compute.offer_of(network) {
                 log_format::event::ImageOffer::All => vec!["all".to_owned()],
-                log_format::event::ImageOffer::Partitions(names) => names,
+                log_format::event::ImageOffer::Customers(names) => names,
             },
             routed: routing.is_routed,
             span: routing.spans,

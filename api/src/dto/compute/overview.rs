@@ -37,14 +37,14 @@ impl ComputeView<'_> {
             self.shown_readiness(found, cluster, rights);
         let rows = self.rows(self.compute.servers().filter(|server| sees(rights, server)));
         let down =
-            rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.server.profile.partition);
+            rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.server.profile.customer);
         let overview = Overview {
             answers: Default::default(),
             health: health_of_rows(&rows, &failing_over),
             customers: self
                 .views
                 .accounts
-                .partitions()
+                .customers()
                 .filter(|name| *name != SYSTEM && rights.reaches(name))
                 .count(),
             customers_down: BTreeSet::from_iter(down.filter(|name| *name != SYSTEM)).len(),

@@ -15,8 +15,8 @@ impl ComputeView<'_> {
         let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|card| card.mac);
         let is_same = |other: &&event::RecoveryPoint| {
             mac(other) == mac(point)
-                && (&other.profile.name, &other.profile.partition)
-                    == (&point.profile.name, &point.profile.partition)
+                && (&other.profile.name, &other.profile.customer)
+                    == (&point.profile.name, &point.profile.customer)
         };
         if self.compute.server(point.server).is_some() || mac(point).is_none() {
             return point.server;

@@ -1,12 +1,12 @@
 //! API responses about the quotas of a partition and the capacity of the hosts.
 
 use api_types::compute::{
-    Amounts, ClusterCapacity, HostCapacity, PartitionLimits, PartitionQuotas, PartitionState,
+    Amounts, ClusterCapacity, HostCapacity, CustomerLimits, CustomerQuotas, CustomerState,
 };
-use log_format::event::{PartitionDescribed, Resource, ServerOption};
+use log_format::event::{CustomerDescribed, Resource, ServerOption};
 use log_format::ids::HostId;
 
-use super::customer::partition_contents;
+use super::customer::customer_contents;
 use super::{ComputeView, hosts_for_servers};
 use crate::dto::page::NameSearch;
 
@@ -23,75 +23,75 @@ fn amounts(amount: impl Fn(Resource) -> Option<u64>) -> Option<Amounts> {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn quotas(self, partition: &str) -> PartitionQuotas {
-        let used = |resource| Some(self.compute.amount_used(&self.views.accounts, partition, resource));
+    pub(crate) fn quotas(self, customer: &str) -> CustomerQuotas {
+        let used = |resource| Some(self.compute.amount_used(&self.views.accounts, customer, resource));
         let set = Resource::ALL
             .into_iter()
-            .filter(|resource| self.compute.own_quota(partition, *resource).is_some());
-        let limits = self.compute.limits_of(partition);
-        PartitionQuotas {
-            name: partition.to_owned(),
-            id: self.compute.usage().customer_named(partition).map_or(0, |customer| customer.id),
-            limits: PartitionLimits {
+            .filter(|resource| self.compute.own_quota(customer, *resource).is_some());
+        let limits = self.compute.limits_of(customer);
+        CustomerQuotas {
+            name: customer.to_owned(),
+            id: self.compute.usage().customer_named(customer).map_or(0, |customer| customer.id),
+            limits: CustomerLimits {
                 processes: ServerOption::processes(limits.options()).copied(),
                 swap_bytes: ServerOption::swap_bytes(limits.options()).and_then(|swap| swap.0),
                 io_mbps: ServerOption::io_mbps(limits.options()).copied(),
                 bandwidth_mbps: ServerOption::bandwidth_mbps(limits.options()).copied(),
             },
-            quota: amounts(|resource| self.compute.quota(partition, resource)),
+            quota: amounts(|resource| self.compute.quota(customer, resource)),
             used: amounts(used).unwrap_or_default(),
             set: set.map(|resource| resource.name().to_owned()).collect(),
-            state: self.partition_state(partition),
+            state: self.customer_state(customer),
             suspended_since: self
                 .views
                 .accounts
-                .suspension(partition)
+                .suspension(customer)
                 .map(|suspension| suspension.since.into()),
-            display_name: self.display_name(partition),
-            contact: self.text_about(partition, |own| &own.contact),
-            ..PartitionQuotas::default()
+            display_name: self.display_name(customer),
+            contact: self.text_about(customer, |own| &own.contact),
+            ..CustomerQuotas::default()
         }
     }
 
     /// The same with what only the provider sees.
-    pub(crate) fn customer(self, partition: &str) -> PartitionQuotas {
+    pub(crate) fn customer(self, customer: &str) -> CustomerQuotas {
         let accounts = &self.views.accounts;
-        PartitionQuotas {
-            reason: accounts.suspension(partition).map(|suspension| suspension.reason.clone()),
-            contents: Some(partition_contents(&self.compute.contents(accounts, partition, self.now))),
-            ..self.quotas(partition)
+        CustomerQuotas {
+            reason: accounts.suspension(customer).map(|suspension| suspension.reason.clone()),
+            contents: Some(customer_contents(&self.compute.contents(accounts, customer, self.now))),
+            ..self.quotas(customer)
         }
     }
 
     /// One of the texts that the provider has written about a customer.
     pub(crate) fn text_about(
         self,
-        partition: &str,
-        text: fn(&PartitionDescribed) -> &String,
+        customer: &str,
+        text: fn(&CustomerDescribed) -> &String,
     ) -> Option<String> {
-        self.compute.description_of(partition).map(text).filter(|text| !text.is_empty()).cloned()
+        self.compute.description_of(customer).map(text).filter(|text| !text.is_empty()).cloned()
     }
 
-    pub(crate) fn display_name(self, partition: &str) -> Option<String> {
-        self.text_about(partition, |own| &own.display_name)
+    pub(crate) fn display_name(self, customer: &str) -> Option<String> {
+        self.text_about(customer, |own| &own.display_name)
     }
 
     /// What a customer is sorted by: the name that lists show.
-    pub(crate) fn sorting_name(self, partition: &str) -> String {
-        self.display_name(partition).as_deref().unwrap_or(partition).to_lowercase()
+    pub(crate) fn sorting_name(self, customer: &str) -> String {
+        self.display_name(customer).as_deref().unwrap_or(customer).to_lowercase()
     }
 
-    pub(crate) fn finds_customer(self, search: &NameSearch, partition: &str) -> bool {
-        search.finds(partition)
-            || self.compute.description_of(partition).is_some_and(|own| search.finds(&own.display_name))
+    pub(crate) fn finds_customer(self, search: &NameSearch, customer: &str) -> bool {
+        search.finds(customer)
+            || self.compute.description_of(customer).is_some_and(|own| search.finds(&own.display_name))
     }
 
-    pub(crate) fn partition_state(self, partition: &str) -> PartitionState {
-        match self.views.accounts.suspension(partition) {
-            Some(suspension) if suspension.is_removed => PartitionState::Removing,
-            Some(_) => PartitionState::Suspended,
-            None if self.views.accounts.has_partition(partition) => PartitionState::Active,
-            None => PartitionState::Removed,
+    pub(crate) fn customer_state(self, customer: &str) -> CustomerState {
+        match self.views.accounts.suspension(customer) {
+            Some(suspension) if suspension.is_removed => CustomerState::Removing,
+            Some(_) => CustomerState::Suspended,
+            None if self.views.accounts.has_customer(customer) => CustomerState::Active,
+            None => CustomerState::Removed,
         }
     }
 

@@ -17,7 +17,7 @@ use super::ComputeView;
 
 /// Whether a caller may know of a server.
 pub(crate) fn sees(rights: &Rights, server: &Server) -> bool {
-    rights.has(Privilege::ServerRead) && rights.reaches(&server.profile.partition)
+    rights.has(Privilege::ServerRead) && rights.reaches(&server.profile.customer)
 }
 
 fn names<'a>(servers: impl Iterator<Item = &'a Server>) -> Vec<String> {
@@ -207,7 +207,7 @@ impl ComputeView<'_> {
     /// It names only those of the other servers that belong to the same customer, or to any for a
     /// caller who reaches all.
     pub(crate) fn safety(self, server: &Server, reaches_all: bool) -> ServerSafety {
-        let is_known = |other: &&Server| reaches_all || other.profile.partition == server.profile.partition;
+        let is_known = |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
         let others =
             |ids: &[ServerId]| names(ids.iter().filter_map(|id| self.compute.server(*id)).filter(is_known));
         let plans = Vec::from_iter(

@@ -19,7 +19,7 @@ const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 impl ComputeView<'_> {
     fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
         let seen =
-            self.compute.servers().filter(|server| plan.selects(server) && rights.reaches(&server.profile.partition));
+            self.compute.servers().filter(|server| plan.selects(server) && rights.reaches(&server.profile.customer));
         seen.filter(|server| self.compute.has_outdated_volume(server.id))
             .map(|server| server.profile.name.clone())
             .collect()
@@ -42,15 +42,15 @@ impl ComputeView<'_> {
                 (self.compute.dataset(name).map(|dataset| dataset.place.host), None, Some(name.clone()))
             }
         };
-        let (selection, partition) = match &schedule.selection {
+        let (selection, customer) = match &schedule.selection {
             Selection::All => (SelectionKind::All, None),
-            Selection::Partition(partition) => {
-                (SelectionKind::Partition, rights.reaches(partition).then(|| partition.clone()))
+            Selection::Customer(customer) => {
+                (SelectionKind::Customer, rights.reaches(customer).then(|| customer.clone()))
             }
             Selection::Listed(_) => (SelectionKind::Listed, None),
         };
         let mut servers: Vec<_> = self.compute.servers().filter(|server| plan.selects(server)).collect();
-        servers.retain(|server| rights.reaches(&server.profile.partition));
+        servers.retain(|server| rights.reaches(&server.profile.customer));
         servers.sort_by_key(|server| &server.profile.name);
         let took = plan
             .runs
@@ -73,7 +73,7 @@ impl ComputeView<'_> {
             effective_max_age_seconds: fails_over.then(|| plan.max_age(schedule.cycle_minutes).as_secs()),
             dataset,
             selection,
-            partition,
+            customer,
             servers: servers.iter().map(|server| ServerName::new(server.id, &server.profile.name)).collect(),
             enabled: schedule.is_enabled,
             every_minutes: schedule.cycle_minutes,

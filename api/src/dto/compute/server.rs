@@ -36,7 +36,7 @@ impl ComputeView<'_> {
             fence_reason: reason.as_ref().map(|reason| reason.name.into()),
             fence_detail: reason.map(|reason| reason.detail),
             answers_standbys: self.answers_standbys(server),
-            partition_display_name: self.display_name(&server.profile.partition),
+            customer_display_name: self.display_name(&server.profile.customer),
             troubles: self.rows(std::iter::once(server)).into_iter().flat_map(|row| row.troubles).collect(),
             safety: self.safety(server, false),
             trunks: match server.profile.trunks() {
@@ -62,7 +62,7 @@ impl ComputeView<'_> {
         Server {
             id: server.id.to_string(),
             name: profile.name.clone(),
-            partition: profile.partition.clone(),
+            customer: profile.customer.clone(),
             booted: state != ServerState::Unknown && self.compute.state_of(server) == ServerPhase::Running,
             service: self.service(server, &state),
             off_network: off_network.map(|cause| cause.name().into()),

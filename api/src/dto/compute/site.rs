@@ -79,7 +79,7 @@ impl<'a> ComputeView<'a> {
             role: dto::SiteRole::Source,
             state,
             host: Some(self.host(policy.host)),
-            partition: Some(policy.partition.clone()),
+            customer: Some(policy.customer.clone()),
             keep_days: Some(policy.keep_days),
             invited_until: invited_until.map(Time::from),
             quota_bytes: policy.quota_bytes,

@@ -15,8 +15,8 @@ fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> Us
     // Nine decimals keep the seconds of a small server, and spare a spreadsheet the rest.
     let rounded = |amount: u64, unit: f64| (amount as f64 / unit * 1e9).round() / 1e9;
     UsageRow {
-        partition: of.partition.clone(),
-        partition_id: customer.map_or(0, |customer| customer.id),
+        customer: of.customer.clone(),
+        customer_id: customer.map_or(0, |customer| customer.id),
         removed: customer.is_some_and(|customer| customer.is_removed),
         server: None,
         server_id: None,
@@ -47,7 +47,7 @@ fn row_of_server(
     UsageRow { server, server_id, ..usage_row(book, subject, *usage, down) }
 }
 
-fn row_of_partition(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Option<UsageRow> {
+fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Option<UsageRow> {
     let sum = |most: fn(&Usage) -> Option<u32>| {
         rows.iter().filter_map(|row| most(&row.usage)).reduce(u32::saturating_add)
     };
@@ -68,15 +68,15 @@ pub(crate) fn with_rows(
     rows: &[ServerUsage],
 ) -> MonthUsage {
     let book = compute.usage();
-    let down = |row: &ServerUsage| compute.downtime(of, (&row.subject.partition, row.subject.id), now);
+    let down = |row: &ServerUsage| compute.downtime(of, (&row.subject.customer, row.subject.id), now);
     let sum = |rows: &[ServerUsage]| rows.iter().map(down).fold(Downtime::default(), Downtime::and);
     let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
     let by_customer = rows.chunk_by(|one, other| {
-        one.subject.partition == other.subject.partition && id_of(one) == id_of(other)
+        one.subject.customer == other.subject.customer && id_of(one) == id_of(other)
     });
     MonthUsage {
         time_zone: book.calendar().name().to_owned(),
-        partitions: by_customer.filter_map(|rows| row_of_partition(book, rows, sum(rows))).collect(),
+        customers: by_customer.filter_map(|rows| row_of_customer(book, rows, sum(rows))).collect(),
         servers: rows.iter().map(|row| row_of_server(book, row, down(row))).collect(),
         ..month
     }

@@ -19,7 +19,7 @@ use warp::reply::Response;
 
 use super::archives::{card_for, dropped};
 use super::server_access::api_error;
-use super::{is_name, named_or_local_host, require_all_partitions, start_task};
+use super::{is_name, named_or_local_host, require_all_customers, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page::List;
 use crate::error::ApiError;
@@ -42,7 +42,7 @@ const ADOPTED: &str = "adopted";
 
 async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostAdoption { path, host, name } = call.json().await?;
-    require_all_partitions(call.rights()?)?;
+    require_all_customers(call.rights()?)?;
     let (app, write) = (call.app.clone(), call.write()?);
     let host = named_or_local_host(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
@@ -83,7 +83,7 @@ fn is_at(pool: &Pool, path: &str) -> bool {
 /// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
 /// image or for a source are left out.
 async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
-    require_all_partitions(call.rights()?)?;
+    require_all_customers(call.rights()?)?;
     call.catch_up_with_log().await;
     let (app, pool) = (call.app.clone(), call.path_value("name").to_owned());
     let place = PoolRef { host: named_or_local_host(&app, host)?, pool };
@@ -172,7 +172,7 @@ impl<'a> AdoptionCandidate<'a> {
         let described = self.manifest().filter(|_| !self.is_known()).map(Manifest::spec);
         described.or_else(|| self.spec_in_log().cloned()).unwrap_or_else(|| ServerSpec {
             name: self.proposed_name(),
-            partition: SYSTEM.to_owned(),
+            customer: SYSTEM.to_owned(),
             engine: self.held.engine,
             origin: ADOPTED.to_owned(),
             memory_bytes: ASSUMED_MEMORY,
@@ -264,7 +264,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     if is_new_server {
         let card =
             card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
-        let new = IncomingServer { spec: spec.clone(), name: None, partition: None, card, is_on: start };
+        let new = IncomingServer { spec: spec.clone(), name: None, customer: None, card, is_on: start };
         let command = match keep_settings {
             true => RemoteCommand::KeepSettings(Trusted::Adopt(
                 place.clone(),

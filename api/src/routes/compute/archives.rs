@@ -81,7 +81,7 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, ApiError> {
-    let visit = ServerAccess::new(&mut call, point.server, point.profile.partition.clone(), point.place.host)?;
+    let visit = ServerAccess::new(&mut call, point.server, point.profile.customer.clone(), point.place.host)?;
     let manifest = {
         let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
         Box::new(Manifests { compute: &views.compute, cluster }.of_point(&point))
@@ -107,7 +107,8 @@ struct ImportQuery {
     isolated: bool,
     host: Option<String>,
     pool: Option<String>,
-    partition: Option<String>,
+    #[serde(rename = "partition")]
+    customer: Option<String>,
     start: Option<bool>,
     #[serde(default)]
     with_trunks: bool,
@@ -185,7 +186,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
         RemoteCommand::ImportCopy(import)
     };
     let mut started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
-    let is_owner_chosen = query.partition.is_some() || !call.rights()?.reaches(SYSTEM);
+    let is_owner_chosen = query.customer.is_some() || !call.rights()?.reaches(SYSTEM);
     let job = started.task.as_deref().and_then(JobId::parse);
     let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
     started.dropped =
@@ -229,7 +230,7 @@ fn incoming_server(
     Ok(IncomingServer {
         spec,
         name: query.name.clone(),
-        partition: query.partition.as_deref().map(plain_name),
+        customer: query.customer.as_deref().map(plain_name),
         card: card.filter(|card| manifest.is_some() || card.address.is_some()),
         is_on: manifest.is_some() && query.start.unwrap_or(true),
     })
@@ -250,7 +251,7 @@ pub(super) fn dropped_in(
 }
 
 pub(super) fn dropped(given: &ServerSpec, made: &ServerSpec, is_owner_chosen: bool) -> Vec<String> {
-    let owner = (!is_owner_chosen && given.partition != made.partition).then_some("partition");
+    let owner = (!is_owner_chosen && given.customer != made.customer).then_some("partition");
     owner.into_iter().chain(dropped_settings(given, made)).map(str::to_owned).collect()
 }
 
@@ -280,7 +281,7 @@ async fn fill_volume(
         })
     };
     let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
-    let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::ServerEdit);
+    let visit = ServerAccess::new(call, subject.id, subject.customer, at.host)?.needing(Privilege::ServerEdit);
     let fence = Fence { server: subject.id, epoch };
     let request = match limit {
         _ if !is_export => ArchiveSession::MoveIn(at.pool, fence, limit),

@@ -31,7 +31,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/backups", |call| Box::pin(list_backups(call)))
         .paged()
         .may(Privilege::ServerRead)
-        .by_partition(),
+        .by_customer(),
     Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call)))
         .may(Privilege::ServerEdit)
         .waits(),
@@ -155,7 +155,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
             Some(living) => views.compute.belongs_to(point, living),
             None => views.compute.is_of_deleted_server_named(point, typed) || ServerId::parse(typed) == Some(point.server),
         };
-        let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
+        let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.customer)).collect();
         all.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
         all.retain(|point| server.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
@@ -171,10 +171,10 @@ async fn point_from_path(call: &mut Call) -> Result<RecoveryPointId, ApiError> {
 
 async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    let PostRestore { name, network, address, isolated, replace, with_trunks, keep_settings, partition } =
+    let PostRestore { name, network, address, isolated, replace, with_trunks, keep_settings, customer } =
         call.json().await?;
     if replace {
-        if isolated || with_trunks || keep_settings || name.or(network).or(address).or(partition).is_some() {
+        if isolated || with_trunks || keep_settings || name.or(network).or(address).or(customer).is_some() {
             return Err(ApiError::invalid_field(
                 "replace",
                 "a replaced server keeps its name and its addresses",
@@ -186,12 +186,12 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
     let card = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
-    let (app, partition) = (call.app.clone(), partition.as_deref().map(plain_name));
+    let (app, customer) = (call.app.clone(), customer.as_deref().map(plain_name));
     let given =
         app.ports.reads.views().compute.points().find(|own| own.id == point).map(|own| own.profile.clone());
-    let command = match (keep_settings, NewRestore { point, name, card, with_trunks, partition }) {
+    let command = match (keep_settings, NewRestore { point, name, card, with_trunks, customer }) {
         (true, new) => ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
-        (false, NewRestore { partition: None, name, card, .. }) => {
+        (false, NewRestore { customer: None, name, card, .. }) => {
             ComputeCommand::Restore { point, name, card, with_trunks }
         }
         (false, new) => ComputeCommand::Remote(RemoteCommand::RestoreInto(new)),

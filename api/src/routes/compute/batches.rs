@@ -54,7 +54,7 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError
         return Err(ApiError::invalid_field("vps", advice));
     }
     let (rights, views) = (call.rights()?, call.app.ports.reads.views());
-    let own = views.compute.servers().filter(|server| rights.reaches(&server.profile.partition));
+    let own = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
     let named = BTreeMap::from_iter(own.map(|server| (&server.profile.name, server.id)));
     typed
         .iter()

@@ -25,7 +25,7 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/calls", |call| Box::pin(list(call))).may(Privilege::CallsRead).by_partition(),
+    Route::get("/calls", |call| Box::pin(list(call))).may(Privilege::CallsRead).by_customer(),
     Route::get("/calls/trace", |call| Box::pin(show_trace(call))).may(Privilege::CallsRead),
     Route::get("/calls/capture", |call| Box::pin(download_trace(call))).may(Privilege::CallsRead),
     Route::get("/calls/quality", |call| Box::pin(quality(call))).may(Privilege::CallsRead),

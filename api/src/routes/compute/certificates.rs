@@ -13,7 +13,7 @@ use projections::decide::{
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_server, require_all_partitions, paginate};
+use super::{find_server, require_all_customers, paginate};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page;
 use crate::error::ApiError;
@@ -63,8 +63,8 @@ fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
 
 /// `None` if the caller may not see it.
 fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
-    let partition =
-        Some(own.server.map_or(SYSTEM, |server| &server.profile.partition)).filter(|own| rights.reaches(own))?;
+    let customer =
+        Some(own.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|own| rights.reaches(own))?;
     let of_order = own.record.failed.as_ref().map(|failed| match &failed.hook_problem {
         Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
         Some(_) | None => failed.problem.clone(),
@@ -78,7 +78,7 @@ fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::C
         rate_limited: is_rate_limited,
         names: own.names.to_vec(),
         server: own.server.map(|server| server.profile.name.clone()),
-        partition: partition.to_owned(),
+        customer: customer.to_owned(),
         state: state(own, now),
         serial: own.record.issued.as_ref().map(|issued| issued.serial.clone()),
         expires_at: own.record.issued.as_ref().map(|issued| issued.expires_at.into()),
@@ -94,7 +94,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|own| row(own, rights, now)));
         rows.retain(|own| {
-            own.names.iter().chain(&own.server).chain([&own.partition]).any(|name| name.contains(&part))
+            own.names.iter().chain(&own.server).chain([&own.customer]).any(|name| name.contains(&part))
         });
         rows.sort_by_cached_key(|own| (own.problem.is_none(), own.server.clone()));
         paginate((&call.pages, ComputeView::new(views, now)), (rows, page), |own| own.server.clone())
@@ -139,7 +139,7 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
-    require_all_partitions(call.rights()?)?;
+    require_all_customers(call.rights()?)?;
     let PutAcme { directory, email, directory_ca, dns_hook, eab_key_id, eab_hmac_key } = call.json().await?;
     let binding = match [eab_key_id, eab_hmac_key].map(|own| own.filter(|text| !text.trim().is_empty())) {
         [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,
@@ -168,16 +168,16 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_names(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (partition, rights) = (short_name(call.path_value("partition")), call.rights()?);
+    let (customer, rights) = (short_name(call.path_value("partition")), call.rights()?);
     let names = context.view(|views| {
-        let is_seen = views.accounts.has_partition(&partition) && rights.reaches(&partition);
-        is_seen.then(|| views.compute.certificate_names(&partition).to_vec())
+        let is_seen = views.accounts.has_customer(&customer) && rights.reaches(&customer);
+        is_seen.then(|| views.compute.certificate_names(&customer).to_vec())
     });
-    context.json(&CertificateNames { names: names.ok_or(Refused::NotFound("customer", partition))? })
+    context.json(&CertificateNames { names: names.ok_or(Refused::NotFound("customer", customer))? })
 }
 
 async fn set_names(mut call: Call) -> Result<Response, ApiError> {
-    let (PutCertificateNames { names }, partition) =
+    let (PutCertificateNames { names }, customer) =
         (call.json().await?, short_name(call.path_value("partition")));
-    submit(call, CertificateCommand::GiveNames(partition, names)).await
+    submit(call, CertificateCommand::GiveNames(customer, names)).await
 }

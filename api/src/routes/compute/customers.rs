@@ -1,9 +1,9 @@
 //! Routes that suspend, resume and remove a customer.
 
-use api_types::compute::{PartitionChanged, PostSuspension};
+use api_types::compute::{CustomerChanged, PostSuspension};
 use http::StatusCode;
-use log_format::event::{PartitionRemoved, Privilege};
-use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, SYSTEM, Server, ServerPhase, short_name};
+use log_format::event::{CustomerRemoved, Privilege};
+use projections::decide::{CommandBody, ComputeCommand, CustomerCommand, SYSTEM, Server, ServerPhase, short_name};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -19,14 +19,14 @@ use crate::routes::waiting;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/partitions/{partition}/suspend", |call| Box::pin(suspend(call)))
-        .may(Privilege::PartitionEdit)
+        .may(Privilege::CustomerEdit)
         .names_harm()
         .waits(),
-    Route::post("/partitions/{partition}/resume", |call| Box::pin(change(call, PartitionCommand::Resume)))
-        .may(Privilege::PartitionEdit)
+    Route::post("/partitions/{partition}/resume", |call| Box::pin(change(call, CustomerCommand::Resume)))
+        .may(Privilege::CustomerEdit)
         .waits(),
     Route::delete("/partitions/{partition}", |call| Box::pin(remove(call)))
-        .may(Privilege::PartitionEdit)
+        .may(Privilege::CustomerEdit)
         .waits(),
 ];
 
@@ -39,7 +39,7 @@ async fn suspend(mut call: Call) -> Result<Response, ApiError> {
         let harm = harm::of_suspension(&call.app.ports.reads.views(), &name, now);
         harm::check(harm, call.is_confirmed)?;
     }
-    change(call, PartitionCommand::Suspend(reason.trim().to_owned())).await
+    change(call, CustomerCommand::Suspend(reason.trim().to_owned())).await
 }
 
 #[derive(Deserialize)]
@@ -58,7 +58,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
         Some(RemovalQuery { contents: true, purge }) => {
             return change(
                 call,
-                if purge { PartitionCommand::Purge(None) } else { PartitionCommand::Remove },
+                if purge { CustomerCommand::Purge(None) } else { CustomerCommand::Remove },
             )
             .await;
         }
@@ -70,16 +70,16 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
         }
         Some(_) | None => {}
     }
-    let removed = PartitionRemoved { partition: short_name(call.path_value("partition")) };
+    let removed = CustomerRemoved { customer: short_name(call.path_value("partition")) };
     respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
 }
 
-async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiError> {
+async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
     let (name, app, within) = (short_name(call.path_value("partition")), call.app.clone(), call.wait());
-    let is_removal = matches!(command, PartitionCommand::Remove | PartitionCommand::Purge(_));
-    let index = call.submit(CommandBody::compute(ComputeCommand::Partition(name.clone(), command))).await?;
+    let is_removal = matches!(command, CustomerCommand::Remove | CustomerCommand::Purge(_));
+    let index = call.submit(CommandBody::compute(ComputeCommand::Customer(name.clone(), command))).await?;
     let is_done = |views: &ReadModels| match is_removal {
-        true => !views.accounts.has_partition(&name),
+        true => !views.accounts.has_customer(&name),
         false => servers_of(views, &name).all(|server| is_settled(views, server)),
     };
     waiting::until(&app, within, is_done).await;
@@ -88,9 +88,9 @@ async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiEr
         let meant = servers_of(&views, &name).filter(|server| is_meant(views.compute.state_of(server)));
         meant.map(|server| server.profile.name.clone()).collect()
     };
-    let changed = PartitionChanged {
+    let changed = CustomerChanged {
         log_index: index.get(),
-        state: ComputeView::new(&views, views.last_accepted_at()).partition_state(&name),
+        state: ComputeView::new(&views, views.last_accepted_at()).customer_state(&name),
         running: names(&|state| state == ServerPhase::Running),
         pending: names(&|state| !matches!(state, ServerPhase::Running | ServerPhase::Stopped)),
     };
@@ -101,6 +101,6 @@ async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiEr
     Ok(response)
 }
 
-fn servers_of<'a>(views: &'a ReadModels, partition: &'a str) -> impl Iterator<Item = &'a Server> {
-    views.compute.servers().filter(move |server| server.profile.partition == partition)
+fn servers_of<'a>(views: &'a ReadModels, customer: &'a str) -> impl Iterator<Item = &'a Server> {
+    views.compute.servers().filter(move |server| server.profile.customer == customer)
 }

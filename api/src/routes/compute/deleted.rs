@@ -2,18 +2,18 @@
 
 use std::cmp::Reverse;
 
-use api_types::compute::{PartitionUndeleted, PostUndelete};
+use api_types::compute::{CustomerUndeleted, PostUndelete};
 use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::ServerId;
 use projections::decide::{
-    CommandBody, ComputeCommand, CustomerStage, KeptCustomer, PartitionCommand, Refused, Rights, short_name,
+    CommandBody, ComputeCommand, CustomerStage, KeptCustomer, CustomerCommand, Refused, Rights, short_name,
 };
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_by_prefix, is_settled, require_all_partitions, paginate, requested_page};
+use super::{find_by_prefix, is_settled, require_all_customers, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -29,12 +29,12 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call))).may(Privilege::ServerEdit),
     Route::get("/removed-partitions", |call| Box::pin(list_customers(call)))
         .paged()
-        .may(Privilege::PartitionEdit),
+        .may(Privilege::CustomerEdit),
     Route::post("/removed-partitions/{partition}/undelete", |call| Box::pin(undelete_customer(call)))
-        .may(Privilege::PartitionEdit)
+        .may(Privilege::CustomerEdit)
         .waits(),
     Route::delete("/removed-partitions/{partition}", |call| Box::pin(purge_customer(call)))
-        .may(Privilege::PartitionEdit),
+        .may(Privilege::CustomerEdit),
 ];
 
 /// Whether a removal is to keep nothing. These routes have always ignored unknown parameters.
@@ -49,7 +49,7 @@ pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
 
 /// Finds the last deleted server of a name, or else one by the first digits of its id.
 fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
-    let own = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.partition));
+    let own = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
     let last = own().filter(|kept| kept.server.profile.name == typed).max_by_key(|kept| kept.deleted_at);
     let by_id = || find_by_prefix("deleted server", own().map(|kept| kept.server.id), typed);
     last.map_or_else(by_id, |kept| Ok(kept.server.id))
@@ -64,7 +64,7 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (page, rights, now) = (requested_page(&call)?, call.rights()?, context.now());
     context.json(&context.view(|views| {
-        let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.partition));
+        let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
         let (mut all, shown) = (Vec::from_iter(own), ComputeView::new(views, now));
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
         Ok::<_, ApiError>(
@@ -98,7 +98,7 @@ fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
 }
 
 async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
-    require_all_partitions(call.rights()?)?;
+    require_all_customers(call.rights()?)?;
     call.catch_up_with_log().await;
     let typed = call.path_value("partition");
     let found = find_customer(&call.app.ports.reads.views(), typed);
@@ -113,7 +113,7 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
         let shown = ComputeView::new(views, now);
         Ok::<_, ApiError>(
             paginate((&call.pages, shown), (all, page), |own: &&KeptCustomer| own.removed_at.nanos())
-                .map(|own| shown.removed_partition(own)),
+                .map(|own| shown.removed_customer(own)),
         )
     })?)
 }
@@ -123,8 +123,8 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let PostUndelete { name } = call.optional_json().await?;
     let name = name.map_or_else(|| kept.name.clone(), |typed| short_name(&typed));
     let (app, within) = (call.app.clone(), call.wait());
-    let undelete = PartitionCommand::Undelete(kept.removed_at, Some(name.clone()));
-    let index = call.submit(CommandBody::compute(ComputeCommand::Partition(kept.name, undelete))).await?;
+    let undelete = CustomerCommand::Undelete(kept.removed_at, Some(name.clone()));
+    let index = call.submit(CommandBody::compute(ComputeCommand::Customer(kept.name, undelete))).await?;
     let is_done = |views: &ReadModels| {
         views.compute.kept_customers().all(|own| own.removed_at != kept.removed_at)
             && kept.servers.keys().filter_map(|id| views.compute.server(*id)).all(|server| is_settled(views, server))
@@ -133,7 +133,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let views = app.ports.reads.views();
     let back = kept.servers.keys().filter_map(|id| views.compute.server(*id));
     let left_out = kept.servers.keys().filter_map(|id| views.compute.kept_server(*id));
-    let answer = PartitionUndeleted {
+    let answer = CustomerUndeleted {
         log_index: index.get(),
         suspended: views.accounts.suspension(&name).is_some(),
         name,
@@ -145,7 +145,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn erase(kept: KeptCustomer) -> CommandBody {
-    CommandBody::compute(ComputeCommand::Partition(kept.name, PartitionCommand::Purge(Some(kept.removed_at))))
+    CommandBody::compute(ComputeCommand::Customer(kept.name, CustomerCommand::Purge(Some(kept.removed_at))))
 }
 
 async fn purge_customer(mut call: Call) -> Result<Response, ApiError> {

@@ -97,7 +97,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
                 &typed,
             )?;
             (
-                ServerAccess::new(&mut call, point.server, point.profile.partition.clone(), point.place.host)?,
+                ServerAccess::new(&mut call, point.server, point.profile.customer.clone(), point.place.host)?,
                 Some(point),
             )
         }

@@ -141,7 +141,7 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
         })
     };
     let away =
-        views.compute.servers().filter(|server| has_left(server, host) && rights.reaches(&server.profile.partition));
+        views.compute.servers().filter(|server| has_left(server, host) && rights.reaches(&server.profile.customer));
     let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
     harm::check(harm, call.is_confirmed)
 }
@@ -158,7 +158,7 @@ async fn start_for_each(
     let mut servers: Vec<(Reverse<u32>, String, ServerId)> = {
         let views = app.ports.reads.views();
         let own =
-            views.compute.servers().filter(|server| rights.reaches(&server.profile.partition) && is_chosen(server));
+            views.compute.servers().filter(|server| rights.reaches(&server.profile.customer) && is_chosen(server));
         own.map(|server| (Reverse(server.profile.priority()), server.profile.name.clone(), server.id)).collect()
     };
     servers.sort();

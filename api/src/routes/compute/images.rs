@@ -25,7 +25,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
     match &added.image.offer {
         ImageOffer::All => true,
-        ImageOffer::Partitions(names) => {
+        ImageOffer::Customers(names) => {
             rights.reaches(SYSTEM) || names.iter().any(|name| rights.reaches(name))
         }
     }
@@ -52,13 +52,13 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, ApiError> {
-    match (is_for_all, partitions.is_empty()) {
+fn parse_offer(is_for_all: bool, customers: Vec<String>) -> Result<ImageOffer, ApiError> {
+    match (is_for_all, customers.is_empty()) {
         (true, true) => Ok(ImageOffer::All),
         (true, false) => {
             Err(ApiError::invalid_field("offered_to", "name customers or offer it to all, not both"))
         }
-        (false, _) => Ok(ImageOffer::Partitions(partitions.iter().map(|name| short_name(name)).collect())),
+        (false, _) => Ok(ImageOffer::Customers(customers.iter().map(|name| short_name(name)).collect())),
     }
 }
 

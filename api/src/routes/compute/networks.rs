@@ -26,7 +26,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/networks", |call| Box::pin(list_networks(call)))
         .paged()
         .may(Privilege::ServerRead)
-        .by_partition(),
+        .by_customer(),
     Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
     Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
     Route::delete("/networks/{name}", |call| Box::pin(remove_network(call))).may(Privilege::StorageEdit),
@@ -39,19 +39,19 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let is_offered = |network: &ServerNetwork| {
-            network.partition == SYSTEM
+            network.customer == SYSTEM
                 && views
                     .accounts
-                    .partitions()
+                    .customers()
                     .any(|name| rights.reaches(name) && views.compute.is_offered(network, name))
         };
         let own = views
             .compute
             .networks()
-            .filter(|network| rights.reaches(&network.partition) || is_offered(network));
+            .filter(|network| rights.reaches(&network.customer) || is_offered(network));
         let shown = ComputeView::new(views, now);
         paginate((&call.pages, shown), (Vec::from_iter(own), page), |network| network.name.clone()).map(
-            |network| match rights.reaches(&network.partition) {
+            |network| match rights.reaches(&network.customer) {
                 true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
                     hook_errors: shown.hook_errors(network),
                     paths: shown.paths(network),
@@ -76,7 +76,7 @@ fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
     span.map(Some).ok_or_else(|| ApiError::invalid_field("give", advice()))
 }
 
-fn partition_names(typed: Vec<String>) -> Vec<String> {
+fn customer_names(typed: Vec<String>) -> Vec<String> {
     typed.iter().map(|name| short_name(name)).collect()
 }
 
@@ -87,14 +87,14 @@ fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
 /// Refuses what the leader would, so that no network is added without its offer.
 fn offer_command(call: &Call, network: &ServerNetwork, typed: Vec<String>) -> Result<ComputeCommand, ApiError> {
     let offer = parse_offer(typed);
-    let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_partition(name);
-    if let ImageOffer::Partitions(names) = &offer
+    let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_customer(name);
+    if let ImageOffer::Customers(names) = &offer
         && let Some(unknown) = names.iter().find(is_unknown)
     {
         let advice = format!("{} is no customer; `palisade customer list` shows them", quoted(unknown));
         return Err(ApiError::invalid_field("offered_to", advice));
     }
-    if network.partition != SYSTEM {
+    if network.customer != SYSTEM {
         return Err(ApiError::invalid_field("offered_to", "only networks of the provider are offered"));
     }
     Ok(ComputeCommand::OfferNetwork(NetworkOffer(network.name.clone(), offer)))
@@ -111,8 +111,8 @@ fn reach_command(network: &str, typed: &[String]) -> Result<ComputeCommand, ApiE
 }
 
 fn parse_offer(typed: Vec<String>) -> ImageOffer {
-    let names = partition_names(typed);
-    if names == ["all"] { ImageOffer::All } else { ImageOffer::Partitions(names) }
+    let names = customer_names(typed);
+    if names == ["all"] { ImageOffer::All } else { ImageOffer::Customers(names) }
 }
 
 /// The gateway of a routed network is link-local, so that it takes no address of the range.
@@ -132,7 +132,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         range,
         bridge,
         gateway,
-        partition,
+        customer,
         decoys,
         dns,
         nat,
@@ -146,7 +146,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         on_move,
     } = call.json().await?;
     let give = parse_given_addresses(give.as_deref().unwrap_or_default())?;
-    let policy = NetworkPolicy { vlan, give, open_to: partition_names(open_to), reaches_console };
+    let policy = NetworkPolicy { vlan, give, open_to: customer_names(open_to), reaches_console };
     let services = NetworkServices { name_servers: parse_name_servers(dns)?, has_nat: nat };
     let range: IpNet = parse_field("range", &range, "a range such as 10.1.0.0/24")?;
     let gateway =
@@ -155,7 +155,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let network = ServerNetwork {
         bridge: bridge.unwrap_or_else(|| ServerNetwork::default_bridge(&name)),
         gateway: gateway.unwrap_or_else(|| usual_gateway(range, routing.is_routed)),
-        partition: short_name(partition.as_deref().unwrap_or(SYSTEM)),
+        customer: short_name(customer.as_deref().unwrap_or(SYSTEM)),
         name,
         range,
         has_decoys: decoys,
@@ -197,7 +197,7 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         fence,
     } = call.json().await?;
     let give = give.as_deref().map(parse_given_addresses).transpose()?;
-    let policy = PolicyChange { give, open_to: open_to.map(partition_names), reaches_console };
+    let policy = PolicyChange { give, open_to: open_to.map(customer_names), reaches_console };
     let change = NetworkChange {
         has_decoys: decoys,
         name_servers: dns.map(parse_name_servers).transpose()?,

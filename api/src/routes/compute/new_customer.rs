@@ -7,17 +7,17 @@
 use std::sync::Arc;
 
 use api_types::compute::{
-    Cause, FirstUser, NoteCode, PartitionAdded, PatchPartition, PostFirstServer, PostFirstUser, PostPartition,
+    Cause, FirstUser, NoteCode, CustomerAdded, PatchCustomer, PostFirstServer, PostFirstUser, PostCustomer,
 };
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTarget, ReplicationInterval, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source, UserCreated,
+    BackupTarget, ReplicationInterval, LoginMailOrdered, CustomerCreated, Privilege, Profile, Source, UserCreated,
     ServerOption,
 };
 use log_format::ids::{LogIndex, UserId, ServerId};
 use projections::decide::{
-    CommandBody, ComputeCommand, NoCopiesReason, NewServer, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
+    CommandBody, ComputeCommand, NoCopiesReason, NewServer, NicRequest, Part, CustomerCommand, Rights, SYSTEM,
     plain_email, plain_name, short_name,
 };
 use projections::read::ReadModels;
@@ -41,13 +41,13 @@ use crate::routes::users::INVITATION;
 use crate::write::IdempotentWrite;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
+    &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::CustomerEdit).waits()];
 
 /// The commands of one request.
 struct CommandSequence {
     app: Arc<App>,
     write: IdempotentWrite,
-    partition: String,
+    customer: String,
 }
 
 impl CommandSequence {
@@ -66,13 +66,13 @@ impl CommandSequence {
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostPartition { name, display_name, contact, note, quota, admin, server } = call.json().await?;
+    let PostCustomer { name, display_name, contact, note, quota, admin, server } = call.json().await?;
     let (mut form, short) = (quota.unwrap_or_default(), short_name(&name));
     let typed = (short != plain_name(&name)).then(|| name.clone());
     (form.display_name, form.contact, form.note) =
         (display_name.or(form.display_name).or(typed), contact.or(form.contact), note.or(form.note));
     let mut parts = customer_parts(&short, form)?;
-    let steps = CommandSequence { app: call.app.clone(), write: call.write()?, partition: short };
+    let steps = CommandSequence { app: call.app.clone(), write: call.write()?, customer: short };
     let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));
     let mut link_secret = None;
     if let Some(admin) = admin {
@@ -85,7 +85,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         let made = server_command(&mut call, &steps, server).await;
         let (command, setup) = made.map_err(|error| error.within("server"))?;
         parts.push(Part { member: "server".to_owned(), body: CommandBody::compute(command) });
-        let equip = ComputeCommand::Partition(steps.partition.clone(), PartitionCommand::Equip(wants_jobs));
+        let equip = ComputeCommand::Customer(steps.customer.clone(), CustomerCommand::Equip(wants_jobs));
         parts.push(Part::from(CommandBody::compute(equip)));
         accounts = Some(setup.accounts);
         request_missing_bridge_reports(&steps.app).await;
@@ -96,9 +96,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         // The request is repeated, and its server has the passwords of the first one.
         accounts.iter_mut().for_each(Vec::clear);
     }
-    let mut added = PartitionAdded {
+    let mut added = CustomerAdded {
         log_index: index.get(),
-        name: steps.partition.clone(),
+        name: steps.customer.clone(),
         admin: link_secret.and_then(|secret| first_user(&steps, &secret)),
         server: accounts
             .map(|accounts| server_created(task_started_by(&steps.app, &steps.write, index), accounts)),
@@ -120,12 +120,12 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// The customer himself, with his quotas, limits and texts.
-fn customer_parts(partition: &str, form: PatchPartition) -> Result<Vec<Part>, ApiError> {
-    let texts = description_command(partition, &form)?;
-    let limits = limits_command(partition, &form);
+fn customer_parts(customer: &str, form: PatchCustomer) -> Result<Vec<Part>, ApiError> {
+    let texts = description_command(customer, &form)?;
+    let limits = limits_command(customer, &form);
     let quotas = parse_quotas(form)?;
-    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas(partition.to_owned(), quotas));
-    let created = CommandBody::account(PartitionCreated { partition: partition.to_owned() });
+    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas(customer.to_owned(), quotas));
+    let created = CommandBody::account(CustomerCreated { customer: customer.to_owned() });
     let settings = [quotas, limits, texts].into_iter().flatten().map(CommandBody::compute);
     Ok([created].into_iter().chain(settings).map(Part::from).collect())
 }
@@ -138,7 +138,7 @@ fn user_command(
     let profile = Profile {
         email: plain_email(&email),
         role: "partition-admin".to_owned(),
-        partitions: vec![steps.partition.clone()],
+        customers: vec![steps.customer.clone()],
         first_name: first_name.trim().to_owned(),
         last_name: last_name.trim().to_owned(),
         ..Profile::default()
@@ -183,12 +183,12 @@ async fn server_command(
     let sizes = [cpus.map(parse_cpus).transpose()?.map(ServerOption::Cpus), disk_bytes.map(ServerOption::Disk)];
     let password = if matches!(source, Source::Added(_)) { seal_random_password(call).await? } else { None };
     let new = NewServer {
-        partition: Some(steps.partition.clone()),
+        customer: Some(steps.customer.clone()),
         host: host.as_deref().map(|typed| find_host(&steps.app, "host", typed)).transpose()?,
         memory_bytes,
         password,
         card: NicRequest { network, ..NicRequest::default() },
-        ..NewServer::named(&name.unwrap_or_else(|| name_with(&steps.partition, "pbx")), source)
+        ..NewServer::named(&name.unwrap_or_else(|| name_with(&steps.customer, "pbx")), source)
     };
     let sealed = seal_setup(call, &setup).await?;
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
@@ -235,7 +235,7 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
 }
 
 /// Names the jobs that copy the first server, and notes what it lacks.
-fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut PartitionAdded, wants_jobs: bool) {
+fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut CustomerAdded, wants_jobs: bool) {
     let compute = &views.compute;
     let id = added.server.as_ref().and_then(|server| ServerId::parse(server.started.server.as_deref()?));
     let Some(server) = id.and_then(|id| compute.server(id)) else { return };
@@ -244,7 +244,7 @@ fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut Partiti
             let advice = "add a network, and then run `palisade server address add`";
             add_note(added, NoteCode::NoAddress, "the server has no address", advice);
         }
-        Some(network) if network.partition == SYSTEM && !compute.is_offered(network, &added.name) => {
+        Some(network) if network.customer == SYSTEM && !compute.is_offered(network, &added.name) => {
             let why = why_left_out(rights, Privilege::StorageEdit);
             add_note(added, NoteCode::NoOffer, "no offer of the network", &why);
         }
@@ -265,7 +265,7 @@ fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut Partiti
     }
 }
 
-fn note_missing_job(missing: Option<NoCopiesReason>, is_backup: bool, rights: &Rights, added: &mut PartitionAdded) {
+fn note_missing_job(missing: Option<NoCopiesReason>, is_backup: bool, rights: &Rights, added: &mut CustomerAdded) {
     let (what, code) = match is_backup {
         true => ("no backup job", NoteCode::NoBackupJob),
         false => ("no replication job", NoteCode::NoReplicationJob),
@@ -292,7 +292,7 @@ fn why_left_out(rights: &Rights, privilege: Privilege) -> String {
 }
 
 /// A mail that cannot be queued becomes a note, since the answer has the link too.
-async fn mail_first_user(steps: &CommandSequence, added: &mut PartitionAdded) {
+async fn mail_first_user(steps: &CommandSequence, added: &mut CustomerAdded) {
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {
             Ok(is_mailed) => admin.mailed = is_mailed,
@@ -302,7 +302,7 @@ async fn mail_first_user(steps: &CommandSequence, added: &mut PartitionAdded) {
 }
 
 /// Notes what could not be set up. For some codes `why` is the refusal of a command.
-fn add_note(added: &mut PartitionAdded, code: NoteCode, what: &str, why: &str) {
+fn add_note(added: &mut CustomerAdded, code: NoteCode, what: &str, why: &str) {
     let is_refusal = !matches!(code, NoteCode::NoAddress | NoteCode::NoOtherHost | NoteCode::NoDataset);
     added.notes.push(format!("{what}: {why}"));
     added.note_causes.push(Cause { code, name: None, error: is_refusal.then(|| why.to_owned()) });
@@ -327,6 +327,6 @@ async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, A
 }
 
 /// A name for something of a partition, such as `acme-pbx`.
-fn name_with(partition: &str, ending: &str) -> String {
-    format!("{partition:.length$}-{ending}", length = LONGEST_NAME - 1 - ending.len())
+fn name_with(customer: &str, ending: &str) -> String {
+    format!("{customer:.length$}-{ending}", length = LONGEST_NAME - 1 - ending.len())
 }

@@ -18,7 +18,7 @@ use crate::routes::route::Route;
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/outages", |call| Box::pin(list(call))).paged().may(Privilege::ServerRead).by_partition()];
+    &[Route::get("/outages", |call| Box::pin(list(call))).paged().may(Privilege::ServerRead).by_customer()];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -51,7 +51,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             .map(|typed| ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok));
         let mut all =
             Vec::from_iter(views.compute.outages().all().filter(|OutageRecord { outage, .. }| {
-                viewer.sees_partition(&outage.subject.partition, outage.from)
+                viewer.sees_customer(&outage.subject.customer, outage.from)
                     && match &living {
                         Some(Ok(id)) => outage.subject.id == *id,
                         Some(Err(_)) => Some(&outage.subject.name) == server.as_ref(),
@@ -77,7 +77,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
     let OutageRecord { outage, until, calls_cut, phones } = record;
-    let then = outage.subject.partition.as_str();
+    let then = outage.subject.customer.as_str();
     Outage {
         server: outage.subject.name.clone(),
         server_id: outage.subject.id.to_string(),

@@ -27,7 +27,7 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call))).may(Privilege::ServerRead),
-    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::ServerRead).by_partition(),
+    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::ServerRead).by_customer(),
 ];
 
 /// The most phones that a search takes from one host.
@@ -178,7 +178,7 @@ fn queries(
     wanted: &PhoneQuery,
 ) -> BTreeMap<HostId, PhoneQuery> {
     let is_wanted = |server: &&Server| {
-        rights.reaches(&server.profile.partition)
+        rights.reaches(&server.profile.customer)
             && system.is_none_or(|system| server.profile.addresses().any(|own| system.contains(&own.address)))
     };
     let mut queries = BTreeMap::new();

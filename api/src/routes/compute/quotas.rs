@@ -1,10 +1,10 @@
 //! Routes that show and set the texts and quotas of a partition, and the capacity of the hosts.
 
-use api_types::compute::{PartitionQuotas, PatchPartition, PutCapacity};
+use api_types::compute::{CustomerQuotas, PatchCustomer, PutCapacity};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource, Swap, ServerOption};
 use projections::decide::{
-    ComputeCommand, DescriptionChange, PartitionCommand, Refused, SYSTEM, Server, short_name,
+    ComputeCommand, DescriptionChange, CustomerCommand, Refused, SYSTEM, Server, short_name,
 };
 use warp::reply::Response;
 
@@ -17,7 +17,7 @@ use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/partitions/{partition}", |call| Box::pin(show_quotas(call))).may(Privilege::ServerRead),
-    Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call))).may(Privilege::PartitionEdit),
+    Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call))).may(Privilege::CustomerEdit),
     Route::get("/capacity", |call| Box::pin(show_capacity(call))).may(Privilege::HostRead),
     Route::put("/capacity", |call| Box::pin(set_overbooking(call))).may(Privilege::StorageEdit),
 ];
@@ -29,14 +29,14 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (rights, name, cluster) =
         (call.rights()?, short_name(call.path_value("partition")), context.cluster());
-    let is_own = |server: &Server| server.profile.partition == name && rights.reaches(&name);
+    let is_own = |server: &Server| server.profile.customer == name && rights.reaches(&name);
     let seen = FetchedHealth::of(&call.app, &context, is_own).await;
     let shown = seen.view(&context, |shown| {
-        (shown.views.accounts.has_partition(&name) && rights.reaches(&name)).then_some(())?;
+        (shown.views.accounts.has_customer(&name) && rights.reaches(&name)).then_some(())?;
         let is_provider =
-            rights.has(Privilege::PartitionEdit) || (rights.reaches_all() && rights.has(Privilege::UserRead));
+            rights.has(Privilege::CustomerEdit) || (rights.reaches_all() && rights.has(Privilege::UserRead));
         let rows = shown.rows(shown.compute.servers().filter(|server| is_own(server)));
-        Some(PartitionQuotas {
+        Some(CustomerQuotas {
             health: health_of_rows(&rows, &shown.failing_over(&rows, &cluster)),
             note: shown.text_about(&name, |own| &own.note).filter(|_| rights.reaches(SYSTEM)),
             ..if is_provider { shown.customer(&name) } else { shown.quotas(&name) }
@@ -46,8 +46,8 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// The quotas that are given.
-pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
-    let PatchPartition { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles, .. } = form;
+pub(super) fn parse_quotas(form: PatchCustomer) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
+    let PatchCustomer { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles, .. } = form;
     if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {
         let advice = format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
         return Err(ApiError::invalid_field("cpus", advice));
@@ -66,13 +66,13 @@ pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option
 }
 
 async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let (form, partition): (PatchPartition, _) =
+    let (form, customer): (PatchCustomer, _) =
         (call.json().await?, short_name(call.path_value("partition")));
-    let texts = description_command(&partition, &form)?;
-    let mut changes = Vec::from_iter(limits_command(&partition, &form));
+    let texts = description_command(&customer, &form)?;
+    let mut changes = Vec::from_iter(limits_command(&customer, &form));
     let quotas = parse_quotas(form)?;
     if !quotas.is_empty() || texts.is_none() {
-        changes.push(ComputeCommand::SetQuotas(partition, quotas));
+        changes.push(ComputeCommand::SetQuotas(customer, quotas));
     }
     changes.extend(texts);
     call.submit_together(StatusCode::OK, changes).await
@@ -80,19 +80,19 @@ async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
 
 /// The command for the texts that are given, if any is.
 pub(super) fn description_command(
-    partition: &str,
-    form: &PatchPartition,
+    customer: &str,
+    form: &PatchCustomer,
 ) -> Result<Option<ComputeCommand>, Refused> {
     let [display_name, contact, note] = [&form.display_name, &form.contact, &form.note]
         .map(|text| text.as_ref().map(|text| text.trim().replace("\r\n", "\n").replace('\t', " ")));
     let change = DescriptionChange { display_name, contact, note };
     change.check()?;
     Ok((change != DescriptionChange::default())
-        .then(|| ComputeCommand::Partition(partition.to_owned(), PartitionCommand::Describe(change))))
+        .then(|| ComputeCommand::Customer(customer.to_owned(), CustomerCommand::Describe(change))))
 }
 
 /// The command for the limits that are given, if any is.
-pub(super) fn limits_command(partition: &str, form: &PatchPartition) -> Option<ComputeCommand> {
+pub(super) fn limits_command(customer: &str, form: &PatchCustomer) -> Option<ComputeCommand> {
     let limits = [
         form.processes.map(|most| ServerOption::Processes(most.unwrap_or(0))),
         form.swap_bytes.map(|most| ServerOption::Swap(Swap(most))),
@@ -101,7 +101,7 @@ pub(super) fn limits_command(partition: &str, form: &PatchPartition) -> Option<C
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     (!limits.is_empty())
-        .then(|| ComputeCommand::Partition(partition.to_owned(), PartitionCommand::SetLimits(limits)))
+        .then(|| ComputeCommand::Customer(customer.to_owned(), CustomerCommand::SetLimits(limits)))
 }
 
 async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {

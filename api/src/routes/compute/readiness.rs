@@ -14,7 +14,7 @@ use warp::reply::Response;
 use super::each_server::{TaskPerServer, ServerAction};
 use super::options::parse_copy_every;
 use super::phones::{FetchedHealth, answering_hosts};
-use super::{require_all_partitions, parse_choice};
+use super::{require_all_customers, parse_choice};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, sees};
 use crate::error::ApiError;
@@ -34,7 +34,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let seen = FetchedHealth::of(&call.app, &context, |server| rights.reaches(&server.profile.partition));
+    let seen = FetchedHealth::of(&call.app, &context, |server| rights.reaches(&server.profile.customer));
     let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
 }
@@ -85,7 +85,7 @@ async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
-    require_all_partitions(call.rights()?)?;
+    require_all_customers(call.rights()?)?;
     let change = parse_change(call.json().await?)?;
     call.catch_up_with_log().await;
     let reads = call.app.ports.reads.clone();

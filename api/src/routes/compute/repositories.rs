@@ -14,7 +14,7 @@ use warp::reply::Response;
 
 use super::backups::{first_pool, last_kept};
 use super::server_access::api_error;
-use super::{find_host, require_all_partitions, start_task};
+use super::{find_host, require_all_customers, start_task};
 use crate::app::App;
 use crate::auth;
 use crate::error::{ApiError, Code};
@@ -50,7 +50,7 @@ async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError
     call.confirm_caller().await?;
     let rights = call.rights()?;
     rights.require(Privilege::StorageEdit)?;
-    require_all_partitions(rights)?;
+    require_all_customers(rights)?;
     if keeps_state {
         rights.require(Privilege::HostMembers)?;
     }
@@ -153,7 +153,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn check(call: Call) -> Result<Response, ApiError> {
-    require_all_partitions(call.rights()?)?;
+    require_all_customers(call.rights()?)?;
     let command =
         ComputeCommand::Remote(RemoteCommand::CheckRepository(call.path_value("dataset").to_owned()));
     let (app, write) = (call.app.clone(), call.write()?);

@@ -97,9 +97,9 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         let ListQuery { q, kind, page, per } = call.query()?;
         let (search, kind) =
             (NameSearch::new(&q), page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?);
-        let servers = shown.compute.servers().filter(|server| rights.reaches(&server.profile.partition));
+        let servers = shown.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
         let found = servers.filter(|server| {
-            search.finds(&server.profile.name) || shown.finds_customer(&search, &server.profile.partition)
+            search.finds(&server.profile.name) || shown.finds_customer(&search, &server.profile.customer)
         });
         let of_servers = BTreeSet::from_iter(
             found.flat_map(|server| shown.compute.plans_of(server)).map(|plan| &plan.schedule.name),
@@ -173,7 +173,7 @@ fn changed_failover(
 
 fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
     schedule.selection =
-        parse_server_selection(call, form.servers, form.partition)?.unwrap_or(schedule.selection);
+        parse_server_selection(call, form.servers, form.customer)?.unwrap_or(schedule.selection);
     schedule.is_enabled = form.enabled.unwrap_or(schedule.is_enabled);
     schedule.cycle_minutes = form.every_minutes.unwrap_or(schedule.cycle_minutes);
     schedule.time_zone = form.time_zone.unwrap_or(schedule.time_zone);
@@ -210,17 +210,17 @@ fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> 
 fn parse_server_selection(
     call: &Call,
     servers: Option<Vec<String>>,
-    partition: Option<String>,
+    customer: Option<String>,
 ) -> Result<Option<Selection>, ApiError> {
     let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
     let find = |typed: &String| {
         let advice = format!("{} is no virtual server; `palisade server list` shows them", quoted(typed));
         find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
     };
-    Ok(match (servers.as_deref(), partition) {
+    Ok(match (servers.as_deref(), customer) {
         (None, None) => None,
         (Some([]), None) => Some(Selection::All),
-        (None | Some([]), Some(partition)) => Some(Selection::Partition(short_name(&partition))),
+        (None | Some([]), Some(customer)) => Some(Selection::Customer(short_name(&customer))),
         (Some(names), None) => Some(Selection::Listed(names.iter().map(find).collect::<Result<_, _>>()?)),
         (Some(_), Some(_)) => {
             return Err(ApiError::invalid_field("partition", "give servers or a customer, not both"));
@@ -346,10 +346,10 @@ async fn copy_server(mut call: Call, command: fn(ServerId) -> ComputeCommand) ->
 /// and estimates the size and duration of their first full copy. The link to a site is measured
 /// from the host that handles the request.
 async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
-    let PostLinkMeasure { to, to_site, servers, partition } = call.json().await?;
+    let PostLinkMeasure { to, to_site, servers, customer } = call.json().await?;
     call.confirm_caller().await?;
     let (app, selection) =
-        (call.app.clone(), parse_server_selection(&call, servers, partition)?.unwrap_or(Selection::All));
+        (call.app.clone(), parse_server_selection(&call, servers, customer)?.unwrap_or(Selection::All));
     let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
     let servers: Vec<(HostId, ServerId)> = {
         let views = app.ports.reads.views();

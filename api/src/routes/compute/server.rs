@@ -179,7 +179,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let (ssh_keys, environment, user_data) = (form.ssh_keys, form.env, form.user_data);
     let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
     let new = NewServer {
-        partition: form.partition.as_deref().map(short_name),
+        customer: form.customer.as_deref().map(short_name),
         host: typed_host.map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
         engine: engine
@@ -291,12 +291,12 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
     let has_settings = change != ServerChange::default() || !options.is_empty();
     let mut changes = Vec::new();
     // The settings come first, so that they can make the server fit the new owner's quota.
-    if has_settings || form.partition.is_none() {
+    if has_settings || form.customer.is_none() {
         changes.push(ComputeCommand::Change(server, change, options));
     }
-    if let Some(partition) = form.partition {
-        let handover = projections::decide::PartitionCommand::TakeServer(server);
-        changes.push(ComputeCommand::Partition(short_name(&partition), handover));
+    if let Some(customer) = form.customer {
+        let handover = projections::decide::CustomerCommand::TakeServer(server);
+        changes.push(ComputeCommand::Customer(short_name(&customer), handover));
     }
     call.submit_together(StatusCode::OK, changes).await
 }

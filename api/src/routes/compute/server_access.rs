@@ -33,7 +33,7 @@ pub(super) struct ServerAccess {
     server: ServerId,
     /// The server's partition at the start. The session ends if the caller loses access to it, or the
     /// server goes to one that he does not reach.
-    partition: String,
+    customer: String,
     /// The host of the server, or of the snapshot that is read.
     host: HostId,
     /// The session ends if the caller loses this privilege.
@@ -55,15 +55,15 @@ impl ServerAccess {
             .views()
             .compute
             .server(id)
-            .map(|server| (server.profile.partition.clone(), server.place.host));
-        let (partition, host) = found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-        Self::new(call, id, partition, host)
+            .map(|server| (server.profile.customer.clone(), server.place.host));
+        let (customer, host) = found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        Self::new(call, id, customer, host)
     }
 
     pub(super) fn new(
         call: &mut Call,
         server: ServerId,
-        partition: String,
+        customer: String,
         host: HostId,
     ) -> Result<Self, ApiError> {
         // Some of these routes use GET, which a page of another site can make a browser send.
@@ -78,7 +78,7 @@ impl ServerAccess {
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
         let (app, privilege) = (Arc::clone(&call.app), Privilege::ServerEnter);
-        Ok(Self { app, server, partition, host, privilege, verified_credential, write, stall_exemption, _slot })
+        Ok(Self { app, server, customer, host, privilege, verified_credential, write, stall_exemption, _slot })
     }
 
     /// For an access that needs another privilege than `vps.enter`.
@@ -126,7 +126,7 @@ impl ServerAccess {
         loop {
             let rights = self.verified_credential.rights(&self.app);
             let Some(rights) =
-                rights.filter(|rights| rights.has(self.privilege) && rights.reaches(&self.partition))
+                rights.filter(|rights| rights.has(self.privilege) && rights.reaches(&self.customer))
             else {
                 return ApiError::new(
                     Code::Unauthenticated,
@@ -143,7 +143,7 @@ impl ServerAccess {
                 .views()
                 .compute
                 .server(self.server)
-                .is_some_and(|server| !rights.reaches(&server.profile.partition));
+                .is_some_and(|server| !rights.reaches(&server.profile.customer));
             if is_handed_over {
                 return ApiError::new(Code::NotFound, "the server is no longer yours");
             }

@@ -30,8 +30,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps", |call| Box::pin(list(call, page_of_servers)))
         .paged()
         .may(Privilege::ServerRead)
-        .by_partition(),
-    Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::ServerRead).by_partition(),
+        .by_customer(),
+    Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::ServerRead).by_customer(),
 ];
 
 type Filter = fn(&ServerRow<'_>) -> bool;
@@ -55,7 +55,7 @@ const SORTS: [(&str, Sort); 12] = [
         sort_rows(rows, order, |row| (!row.has(&ServerTrouble::Down), row.state.clone()))
     }),
     ("partition", |shown, rows, order| {
-        sort_rows(rows, order, |row| shown.sorting_name(&row.server.profile.partition))
+        sort_rows(rows, order, |row| shown.sorting_name(&row.server.profile.customer))
     }),
     ("host", |shown, rows, order| sort_rows(rows, order, |row| shown.host_name(row.server.place.host))),
     ("address", |_, rows, order| {
@@ -109,7 +109,7 @@ async fn list<T: Serialize>(
     let alerted =
         alert.filter(|kind| !kind.is_empty()).map(|kind| with_alert(&context, rights, &kind)).transpose()?;
     let is_asked = |server: &Server| {
-        rights.reaches(&server.profile.partition)
+        rights.reaches(&server.profile.customer)
             && host.is_none_or(|host| server.place.host == host)
             && alerted.as_ref().is_none_or(|ids| ids.contains(&server.id))
     };
@@ -141,7 +141,7 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> boo
             .health_of(server)
             .and_then(|seen| seen.service.pbx.as_ref())
             .is_some_and(|pbx| search.finds(pbx))
-        || shown.finds_customer(search, &profile.partition)
+        || shown.finds_customer(search, &profile.customer)
         || search.finds(&shown.host_name(place.host))
         || profile.addresses().any(|own| search.finds(&own.network) || search.finds(&own.address.to_string()))
         || profile.nics.iter().any(|card| search.finds(&card.mac.to_string()))

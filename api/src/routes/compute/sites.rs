@@ -17,7 +17,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::server_access::api_error;
-use super::{LONGEST_NAME, is_name, named_or_local_host, require_all_partitions, requested_page};
+use super::{LONGEST_NAME, is_name, named_or_local_host, require_all_customers, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -104,7 +104,7 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     let rights = call.rights()?;
     rights.require(Privilege::HostMembers)?;
     rights.require(Privilege::ReplicationEdit)?;
-    require_all_partitions(rights)?;
+    require_all_customers(rights)?;
     if !is_name(name) {
         let advice =
             format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
@@ -119,7 +119,7 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
 
 async fn invite(mut call: Call) -> Result<Response, ApiError> {
     // A repeated request makes another secret, so it must be a command of its own.
-    let PostSiteInvitation { name, quota_bytes, keep_days, partition, address, host } =
+    let PostSiteInvitation { name, quota_bytes, keep_days, customer, address, host } =
         call.secret_json().await?;
     let (before, app) = (check_pairing(&mut call, &name, true).await?, call.app.clone());
     let former_host =
@@ -133,7 +133,7 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
         key: draft.key,
         secret_hash: draft.secret_hash,
         host,
-        partition: partition.as_deref().map(plain_name),
+        customer: customer.as_deref().map(plain_name),
         policy: SourceChange { quota_bytes, keep_days },
     };
     let index = call.submit(CommandBody::compute(ComputeCommand::Remote(RemoteCommand::Invite(new)))).await?;

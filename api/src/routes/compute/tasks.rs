@@ -24,7 +24,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-tasks", |call| Box::pin(list_tasks(call)))
         .paged()
         .may(Privilege::ServerRead)
-        .by_partition(),
+        .by_customer(),
     Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::ServerRead).waits(),
     // The cancel command also checks for the privilege that was needed to start the task.
     Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::ServerOperate),
@@ -57,7 +57,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let server = server.map(|typed| context.view(|views| find_server(views, &rights, &typed))).transpose()?;
     let is_asked = |job: &Job| server.is_none() || [job.server(), job.reads()].contains(&server);
     let is_followed = |job: &Job| {
-        is_asked(job) && rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
+        is_asked(job) && rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
     };
     let health = context.live(fetch_calls(&app, is_followed)).await;
     let (progress, now) = (context.live(fetch_task_progress(&app, is_followed)).await, context.now());
@@ -65,7 +65,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         let viewer = Viewer { rights: &rights, views };
         let is_found = |job: &Job| match &job.subject {
-            Some(own) => search.finds(&own.name) || shown.finds_customer(&search, &own.partition),
+            Some(own) => search.finds(&own.name) || shown.finds_customer(&search, &own.customer),
             None => search.finds(job.image_name().unwrap_or(&job.at.pool)),
         };
         let has_state = |job: &Job| {

@@ -22,7 +22,7 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call))).may(Privilege::PartitionEdit),
+    Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call))).may(Privilege::CustomerEdit),
 ];
 
 #[derive(Deserialize)]
@@ -30,19 +30,20 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 struct Query {
     month: Option<String>,
     /// Not that of other lists: a removed partition has its last bill to come.
-    partition: Option<String>,
+    #[serde(rename = "partition")]
+    customer: Option<String>,
     format: Option<String>,
 }
 
 async fn set_time_zone(mut call: Call) -> Result<Response, ApiError> {
-    super::require_all_partitions(call.rights()?)?;
+    super::require_all_customers(call.rights()?)?;
     let PutUsageTimeZone { time_zone } = call.json().await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::SetBillingZone(time_zone)).await
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let Query { month, partition, format } = call.query()?;
+    let Query { month, customer, format } = call.query()?;
     if !matches!(format.as_deref(), None | Some("json" | "csv")) {
         return Err(ApiError::invalid_parameter("format", "choose json or csv"));
     }
@@ -58,7 +59,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     }
     let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
     let open = if is_open { fetch_open_days(&app).await } else { BTreeMap::new() };
-    let partition = partition.as_deref().map(projections::decide::short_name);
+    let customer = customer.as_deref().map(projections::decide::short_name);
     let shown = context.view(|views| {
         let (book, accounts) = (views.compute.usage(), &views.accounts);
         if book.has_forgotten(month) {
@@ -73,19 +74,19 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let mut rows = book.month_with(month, further);
         // A name means the last customer who has had it. The provider finds earlier ones in the whole list.
         let is_seen = |ServerUsage { subject, .. }: &ServerUsage| {
-            let name = &subject.partition;
+            let name = &subject.customer;
             let ids = [book.customer_of(subject), book.customer_named(name)]
                 .map(|found| found.map(|customer| customer.id));
             let is_last = matches!(ids, [own, last] if own == last);
-            match &partition {
+            match &customer {
                 None if rights.reaches_all() => true,
                 asked => is_last && rights.reaches(name) && asked.as_ref().is_none_or(|asked| asked == name),
             }
         };
         rows.retain(is_seen);
-        if let Some(name) = partition
+        if let Some(name) = customer
             .clone()
-            .filter(|name| rows.is_empty() && !(accounts.has_partition(name) && rights.reaches(name)))
+            .filter(|name| rows.is_empty() && !(accounts.has_customer(name) && rights.reaches(name)))
         {
             return Err(projections::decide::Refused::NotFound("customer", name).into());
         }
@@ -93,7 +94,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let mut hosts = views
             .compute
             .servers()
-            .filter(|server| rights.reaches(&server.profile.partition))
+            .filter(|server| rights.reaches(&server.profile.customer))
             .map(|server| server.place.host);
         let complete = closed || hosts.all(|host| open.contains_key(&host));
         Ok(with_rows(

@@ -24,7 +24,7 @@ fn profile() -> Profile {
         email,
         status: UserStatus::Active,
         role,
-        partitions: vec!["bank".to_owned()],
+        customers: vec!["bank".to_owned()],
         first_name,
         last_name,
         phone,
@@ -80,20 +80,20 @@ fn rights() -> Vec<(&'static str, Event)> {
     let (bank, token) = (|| "bank".to_owned(), ApiTokenId::parse("Ab3dEf7h").expect("an id"));
     let role = |needs_second_factor| Role {
         name: "desk".to_owned(),
-        partition: bank(),
+        customer: bank(),
         privileges: vec!["user.read".to_owned()],
         needs_second_factor,
     };
     let restrictions = TokenRestrictions {
         is_read_only: true,
-        partitions: vec![bank()],
+        customers: vec![bank()],
         networks: vec![address().into()],
         until: Some(AT),
     };
     let used = TokenUse { token, at: AT, address: address(), client: Text::new(b"curl") };
     vec![
-        ("", PartitionCreated { partition: bank() }.into()),
-        ("", PartitionRemoved { partition: bank() }.into()),
+        ("", CustomerCreated { customer: bank() }.into()),
+        ("", CustomerRemoved { customer: bank() }.into()),
         ("", RoleDefined { role: role(true), before: Some(role(false)) }.into()),
         ("", RoleRemoved { role: role(true) }.into()),
         (

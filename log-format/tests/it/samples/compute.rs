@@ -69,13 +69,13 @@ pub(super) fn place(host: u64) -> PoolRef {
 }
 
 pub(super) fn subject() -> Subject {
-    Subject { id: SERVER, name: "pbx1".to_owned(), partition: "city-bank".to_owned() }
+    Subject { id: SERVER, name: "pbx1".to_owned(), customer: "city-bank".to_owned() }
 }
 
 pub(super) fn profile(exclusion: BackupExclusion) -> ServerSpec {
     ServerSpec {
         name: "pbx1".to_owned(),
-        partition: "city-bank".to_owned(),
+        customer: "city-bank".to_owned(),
         engine: EngineKind::Lxc,
         origin: "debian".to_owned(),
         memory_bytes: 1 << 30,
@@ -155,12 +155,12 @@ fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
 }
 
 fn servers() -> Vec<Event> {
-    let [name, partition, bridge] = ["LAN", "system", "br0"].map(str::to_owned);
+    let [name, customer, bridge] = ["LAN", "system", "br0"].map(str::to_owned);
     let (range, gateway) = ("10.1.0.0/16".parse().expect("a range"), [10, 1, 0, 1].into());
     let observed = |condition| ServerObserved { subject: subject(), condition }.into();
     vec![
         NetworkRemoved { name: name.clone() }.into(),
-        NetworkDefined { network: ServerNetwork { name, partition, range, bridge, gateway, has_decoys: true } }
+        NetworkDefined { network: ServerNetwork { name, customer, range, bridge, gateway, has_decoys: true } }
             .into(),
         ServerPowerSet { subject: subject(), is_on: false, grace_seconds: 60 }.into(),
         observed(Condition::Running(Some(MAC))),
@@ -253,7 +253,7 @@ fn schedules() -> Vec<Event> {
         DatasetRemoved { name: name() }.into(),
         defined(Destination::Host(HostId::new(2), 2), Selection::Listed(vec![SERVER])),
         defined(Destination::Dataset(name()), Selection::All),
-        defined(Destination::Dataset(name()), Selection::Partition("city-bank".to_owned())),
+        defined(Destination::Dataset(name()), Selection::Customer("city-bank".to_owned())),
         ScheduleRemoved { schedule: name() }.into(),
         claimed(None),
         claimed(Some(SkipReason::StillRunning)),
@@ -313,7 +313,7 @@ fn guests() -> Vec<Event> {
     let plain = profile(BackupExclusion::Never);
     let after = ServerSpec { options: vec![ServerOption::TimeZone("Europe/Berlin".to_owned())], ..plain.clone() };
     let services = NetworkServices { name_servers: vec![[10, 1, 0, 53].into()], has_nat: true };
-    let offer = ImageOffer::Partitions(vec![text("city-bank")]);
+    let offer = ImageOffer::Customers(vec![text("city-bank")]);
     let others = [
         ServerChanged { server: SERVER, after, before: plain, is_live: false }.into(),
         JobStepDone { job: JOB, step: Step::Unpack, output: Output::Unpacked(541 << 20) }.into(),
@@ -371,7 +371,7 @@ fn neighbours() -> Vec<Event> {
     ];
     let others = [
         JobStepDone { job: JOB, step: Step::ChangePool, output: Output::Done }.into(),
-        QuotasSet { partition: text("city-bank"), quotas }.into(),
+        QuotasSet { customer: text("city-bank"), quotas }.into(),
         CapacityMeasured { host: HostId::new(1), capacity }.into(),
         PoolJudged { place: place(1), is_nearly_full: true, total_bytes, free_bytes }.into(),
         OverbookingSet { memory_percent: 150 }.into(),
@@ -449,7 +449,7 @@ fn sites() -> Vec<Event> {
     let site = || "offsite".to_owned();
     let policy = SourcePolicy {
         host: HostId::new(1),
-        partition: "city-bank".to_owned(),
+        customer: "city-bank".to_owned(),
         quota_bytes: Some(500 << 30),
         keep_days: 7,
         invitation: Some(([0xd1; 32], AT)),
@@ -486,7 +486,7 @@ fn sites() -> Vec<Event> {
 
 /// The kinds of level 13.
 fn customers() -> Vec<Event> {
-    let (partition, source) = (|| "city-bank".to_owned(), std::net::IpAddr::from([198, 51, 100, 7]));
+    let (customer, source) = (|| "city-bank".to_owned(), std::net::IpAddr::from([198, 51, 100, 7]));
     let (list, network, note) = (AddressList::Allow, source.into(), Text::new(b"office"));
     let countries = Country::read("DE").into_iter().collect();
     let geo = GeoProtection { is_on: true, policy: GeoPolicy::Allow, countries };
@@ -508,20 +508,20 @@ fn customers() -> Vec<Event> {
     vec![
         ServerChanged { server: SERVER, after, before, is_live: false }.into(),
         ServerEntered { subject: subject(), access: GuestAccess::Console }.into(),
-        PartitionSuspended {
-            partition: partition(),
+        CustomerSuspended {
+            customer: customer(),
             reason: "unpaid".to_owned(),
             running,
             is_removed: false,
         }
         .into(),
-        PartitionResumed { partition: partition() }.into(),
-        PartitionListed { partition: partition(), list, network, until: Some(AT), note }.into(),
-        PartitionDelisted { partition: partition(), list, network }.into(),
-        PartitionUnblocked { partition: partition(), source, until: AT }.into(),
-        UnblockEnded { source, partition: Some(partition()) }.into(),
-        PartitionCountriesSet { partition: partition(), geo }.into(),
-        NetworkOffered { name: "lan".to_owned(), partition: None, is_offered: true }.into(),
+        CustomerResumed { customer: customer() }.into(),
+        CustomerListed { customer: customer(), list, network, until: Some(AT), note }.into(),
+        CustomerDelisted { customer: customer(), list, network }.into(),
+        CustomerUnblocked { customer: customer(), source, until: AT }.into(),
+        UnblockEnded { source, customer: Some(customer()) }.into(),
+        CustomerCountriesSet { customer: customer(), geo }.into(),
+        NetworkOffered { name: "lan".to_owned(), customer: None, is_offered: true }.into(),
         UsageRecorded { host: HostId::new(1), day: 20_454, month: 24_312, is_last: true, servers }.into(),
     ]
 }

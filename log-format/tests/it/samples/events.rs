@@ -62,10 +62,10 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
         .into();
     let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
     events.push(("-abuse".to_owned(), MessagesQueued { topics, to }.into()));
-    let partition = || "city-bank".to_owned();
+    let customer = || "city-bank".to_owned();
     let topics = vec![
-        Topic::PartitionAttack { partition: partition(), group: v4(7) },
-        Topic::PartitionSummary { partition: partition(), day: 20_454 },
+        Topic::CustomerAttack { customer: customer(), group: v4(7) },
+        Topic::CustomerSummary { customer: customer(), day: 20_454 },
     ];
     let to = Addressees::Mail(vec!["ana@example.net".to_owned()]);
     events.push(("-partition".to_owned(), MessagesQueued { topics, to }.into()));
@@ -101,8 +101,8 @@ fn about_phones() -> [(String, Event); 7] {
         ("", spared(v4(7), v4(18))),
         ("-network", spared(v6(9), v6(18))),
         ("-phones", queued(Topic::Abuse { ordinal: 0, kind: Abuse::TooManyPhones, system: v4(18) })),
-        ("-partition-alerts", queued(Topic::PartitionAlerts { partition: "city-bank".to_owned() })),
-        ("-lines", queued(Topic::StaleDevices { partition: "city-bank".to_owned(), since: at(5) })),
+        ("-partition-alerts", queued(Topic::CustomerAlerts { customer: "city-bank".to_owned() })),
+        ("-lines", queued(Topic::StaleDevices { customer: "city-bank".to_owned(), since: at(5) })),
     ]
     .map(|(case, event)| (case.to_owned(), event))
 }

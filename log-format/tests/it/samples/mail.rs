@@ -52,7 +52,7 @@ fn settings() -> Vec<(&'static str, Event)> {
         id: UserId::new([0xa1; 16]),
         email: "ana@example.net".to_owned(),
         name: "Ana".to_owned(),
-        partitions: Vec::new(),
+        customers: Vec::new(),
     };
     let choice = MailChoice { each_attack: false, daily_summary: true };
     vec![
@@ -104,7 +104,7 @@ fn outbox() -> Vec<(&'static str, Event)> {
 
 fn alerts() -> Vec<(&'static str, Event)> {
     let text = str::to_owned;
-    let server = Subject { id: ServerId::new([0xd4; 16]), name: text("pbx1"), partition: text("city-bank") };
+    let server = Subject { id: ServerId::new([0xd4; 16]), name: text("pbx1"), customer: text("city-bank") };
     let alert = |(kind, severity)| Alert {
         id: text("0123456789"),
         kind: text("server-silent"),

@@ -12,7 +12,7 @@ pub(super) fn events() -> Vec<Event> {
     let (id, acme, host) = (RecoveryPointId::new([0xe3; 16]), || "acme".to_owned(), HostId::new(4));
     let plain = profile(BackupExclusion::Never);
     let profile =
-        Profile { email: "ann@example.org".to_owned(), partitions: vec![acme()], ..Profile::default() };
+        Profile { email: "ann@example.org".to_owned(), customers: vec![acme()], ..Profile::default() };
     let users = vec![KeptUser { user: UserId::new([0xe8; 16]), profile }];
     let [old, new] = ["10.0.0.3", "10.0.0.33"].map(|address| address.parse().expect("an address"));
     let (peer, changed) = (Some((new, 7100).into()), vec![AddressChange { old, new }]);
@@ -36,9 +36,9 @@ pub(super) fn events() -> Vec<Event> {
     let others = [
         ServerKept { subject: subject(), point: id, until: AT }.into(),
         ServerUndeleted { subject: subject(), epoch: Epoch::new(4) }.into(),
-        PartitionKept { partition: acme(), until: AT, users }.into(),
-        PartitionUndeleted { partition: acme(), removed_at: AT, is_complete: false }.into(),
-        PartitionPurged { former: acme(), removed_at: AT, cause: PurgeCause::Asked }.into(),
+        CustomerKept { customer: acme(), until: AT, users }.into(),
+        CustomerUndeleted { customer: acme(), removed_at: AT, is_complete: false }.into(),
+        CustomerPurged { former: acme(), removed_at: AT, cause: PurgeCause::Asked }.into(),
         HostReplaced { former: HostId::new(1), host }.into(),
         StateSaved { chapter: ChapterNumber::new(2), host, form: 1, hash: [0x57; 32] }.into(),
         HostRenumbered { host, addresses: vec![new], peer, changed }.into(),
@@ -49,7 +49,7 @@ pub(super) fn events() -> Vec<Event> {
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
         CallBaselineLearned { subject: subject(), baseline }.into(),
-        PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
+        CustomerTollsSet { customer: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { server: subject().id, profile: restricted }.into(),
         carried_record(),
     ];
@@ -227,13 +227,13 @@ pub(super) fn toll_stops() -> Vec<Event> {
         is_burst: true,
         at: AT,
     };
-    let partition = "acme".to_owned();
+    let customer = "acme".to_owned();
     let mode = Some(RuleMode::StopNew);
     vec![
         DiallingLearned { subject: subject(), dialling }.into(),
-        HomeCountrySet { partition: Some(partition.clone()), country: home }.into(),
+        HomeCountrySet { customer: Some(customer.clone()), country: home }.into(),
         TollsAllowed { subject: subject(), tolls: vec![somalia] }.into(),
         ServerRemembered { server: subject().id, profile: stopped }.into(),
-        PartitionTollsSet { partition, mode, always_call: AlwaysCalled::default() }.into(),
+        CustomerTollsSet { customer, mode, always_call: AlwaysCalled::default() }.into(),
     ]
 }

@@ -30,7 +30,8 @@ pub struct Accounts {
     /// Without the built-in ones.
     pub(super) roles: BTreeMap<String, Role>,
     /// Without [`SYSTEM`]; each with the time at which it was added.
-    pub(super) partitions: BTreeMap<String, Timestamp>,
+    #[serde(rename = "partitions")]
+    pub(super) customers: BTreeMap<String, Timestamp>,
     pub(super) tokens: BTreeMap<ApiTokenId, ApiToken>,
     pub(super) suspended: BTreeMap<String, super::suspension::Suspension>,
     audit_days: Option<u32>,
@@ -167,28 +168,28 @@ impl Accounts {
     }
 
     /// All partitions, [`SYSTEM`] first.
-    pub fn partitions(&self) -> impl Iterator<Item = &str> {
-        [SYSTEM].into_iter().chain(self.partitions.keys().map(String::as_str))
+    pub fn customers(&self) -> impl Iterator<Item = &str> {
+        [SYSTEM].into_iter().chain(self.customers.keys().map(String::as_str))
     }
 
     /// Whether a partition exists.
-    pub fn has_partition(&self, name: &str) -> bool {
-        name == SYSTEM || self.partitions.contains_key(name)
+    pub fn has_customer(&self, name: &str) -> bool {
+        name == SYSTEM || self.customers.contains_key(name)
     }
 
     /// The number of users that name a partition.
-    pub fn member_count(&self, partition: &str) -> usize {
-        self.members.get(partition).copied().unwrap_or_default()
+    pub fn member_count(&self, customer: &str) -> usize {
+        self.members.get(customer).copied().unwrap_or_default()
     }
 
     /// When a partition was added. Earlier audit records with its name belong to a removed one.
-    pub fn partition_since(&self, name: &str) -> Timestamp {
-        self.partitions.get(name).copied().unwrap_or_default()
+    pub fn customer_since(&self, name: &str) -> Timestamp {
+        self.customers.get(name).copied().unwrap_or_default()
     }
 
     /// Gives a customer who has come back the time at which he was first added.
-    pub(crate) fn backdate_partition(&mut self, name: &str, since: Timestamp) {
-        self.partitions.entry(name.to_owned()).and_modify(|added_at| *added_at = since);
+    pub(crate) fn backdate_customer(&mut self, name: &str, since: Timestamp) {
+        self.customers.entry(name.to_owned()).and_modify(|added_at| *added_at = since);
     }
 
     /// One token, which may be expired.
@@ -197,9 +198,9 @@ impl Accounts {
     }
 
     /// The active tokens that are narrowed to a partition, alone or with others.
-    pub fn tokens_naming(&self, partition: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
+    pub fn tokens_naming(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
         let names_it =
-            move |token: &ApiToken| token.restrictions.partitions.iter().any(|name| name == partition);
+            move |token: &ApiToken| token.restrictions.customers.iter().any(|name| name == customer);
         self.tokens.values().filter(move |token| token.is_active(now) && names_it(token))
     }
 
@@ -229,17 +230,17 @@ impl Accounts {
 
     pub(crate) fn evolve(&mut self, event: &AccountEvent, at: Timestamp) {
         match event.clone() {
-            AccountEvent::PartitionCreated(created) => _ = self.partitions.insert(created.partition, at),
-            AccountEvent::PartitionRemoved(removed) => {
-                self.partitions.remove(&removed.partition);
-                self.suspended.remove(&removed.partition);
+            AccountEvent::CustomerCreated(created) => _ = self.customers.insert(created.customer, at),
+            AccountEvent::CustomerRemoved(removed) => {
+                self.customers.remove(&removed.customer);
+                self.suspended.remove(&removed.customer);
             }
-            AccountEvent::PartitionSuspended(suspended) => self.suspend(suspended, at),
-            AccountEvent::PartitionResumed(resumed) => _ = self.suspended.remove(&resumed.partition),
+            AccountEvent::CustomerSuspended(suspended) => self.suspend(suspended, at),
+            AccountEvent::CustomerResumed(resumed) => _ = self.suspended.remove(&resumed.customer),
             AccountEvent::RoleDefined(new) => _ = self.roles.insert(new.role.name.clone(), new.role),
             AccountEvent::RoleRemoved(removed) => _ = self.roles.remove(&removed.role.name),
             AccountEvent::UserCreated(UserCreated { user: id, profile, password, link }) => {
-                self.move_member(&[], &profile.partitions);
+                self.move_member(&[], &profile.customers);
                 self.by_email.insert(profile.email.clone(), id);
                 self.users
                     .insert(id, User { id, profile, password, link, created_at: at, ..User::default() });
@@ -247,7 +248,7 @@ impl Accounts {
             AccountEvent::UserChanged(changed) => self.set_profile(changed.user, *changed.after),
             AccountEvent::UserRemoved(removed) => {
                 if let Some(user) = self.users.remove(&removed.user.id) {
-                    self.move_member(&user.profile.partitions, &[]);
+                    self.move_member(&user.profile.customers, &[]);
                 }
                 self.by_email.remove(&removed.user.email);
             }
@@ -300,8 +301,8 @@ impl Accounts {
         self.by_email.remove(&user.profile.email);
         self.by_email.insert(profile.email.clone(), id);
         user.has_used_address &= user.profile.email == profile.email;
-        let joined = profile.partitions.clone();
-        let left = std::mem::replace(&mut user.profile, profile).partitions;
+        let joined = profile.customers.clone();
+        let left = std::mem::replace(&mut user.profile, profile).customers;
         self.move_member(&left, &joined);
     }
 

@@ -27,8 +27,8 @@ impl Rules<'_> {
             ));
         }
         let (restrictions, owned) = (&mut created.restrictions, self.accounts.rights_of(user, None));
-        self.check_partitions(&mut restrictions.partitions)?;
-        if let Some(foreign) = restrictions.partitions.iter().find(|name| !owned.reaches(name)) {
+        self.check_customers(&mut restrictions.customers)?;
+        if let Some(foreign) = restrictions.customers.iter().find(|name| !owned.reaches(name)) {
             return Err(Refused::invalid("partitions", foreign, "is not a customer of the token's owner"));
         }
         if let Some(extra) = restrictions.networks.get(MAX_NETWORKS) {

@@ -5,7 +5,7 @@ use log_format::event::Privilege;
 use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
-use super::reach::customer_partitions;
+use super::reach::rate_limited_customers;
 use super::roles::{OF_OWN_SYSTEMS, SYSTEM, is_of_system, only_reads, privileges_of};
 
 /// What is asked.
@@ -18,7 +18,7 @@ pub struct AccessQuestion<'a> {
     /// The action.
     pub privilege: Privilege,
     /// Where its object is.
-    pub partition: &'a str,
+    pub customer: &'a str,
 }
 
 /// How it stands with one condition. All must be met.
@@ -27,16 +27,16 @@ pub struct AccessQuestion<'a> {
 pub enum AccessFinding {
     UserActive,
     UserSuspended,
-    PartitionSuspended,
+    CustomerSuspended,
     SecondFactorMissing,
     OnlyInSystem,
-    InPartition,
-    NotInPartition,
+    InCustomer,
+    NotInCustomer,
     RoleHas,
     RoleLacks,
     TokenExpired,
     TokenReadOnly,
-    TokenForOtherPartitions,
+    TokenForOtherCustomers,
     TokenAllows,
     TokenNetwork(IpNet),
 }
@@ -46,30 +46,30 @@ impl AccessFinding {
     pub const fn passes(self) -> bool {
         matches!(
             self,
-            Self::UserActive | Self::InPartition | Self::RoleHas | Self::TokenAllows | Self::TokenNetwork(_)
+            Self::UserActive | Self::InCustomer | Self::RoleHas | Self::TokenAllows | Self::TokenNetwork(_)
         )
     }
 
     /// The finding, for people.
     pub fn sentence(self, question: AccessQuestion<'_>) -> String {
-        let AccessQuestion { user, token, privilege, partition } = question;
+        let AccessQuestion { user, token, privilege, customer } = question;
         let (email, role, action) = (&user.profile.email, &user.profile.role, privilege.name());
         let token = token.map(|token| token.id.to_string()).unwrap_or_default();
         match self {
             Self::UserActive => format!("{email} is active."),
             Self::UserSuspended => format!("{email} is suspended."),
-            Self::PartitionSuspended => format!("The customer {partition} is suspended."),
+            Self::CustomerSuspended => format!("The customer {customer} is suspended."),
             Self::SecondFactorMissing => {
                 format!("The role {role} needs a second factor, which is not set up.")
             }
             Self::OnlyInSystem => format!("{action} applies only to the provider, {SYSTEM}."),
-            Self::InPartition => format!("{email} has access to {partition}."),
-            Self::NotInPartition => format!("{email} has no access to {partition}."),
+            Self::InCustomer => format!("{email} has access to {customer}."),
+            Self::NotInCustomer => format!("{email} has no access to {customer}."),
             Self::RoleHas => format!("The role {role} has {action}."),
             Self::RoleLacks => format!("The role {role} lacks {action}."),
             Self::TokenExpired => format!("The token {token} has expired."),
             Self::TokenReadOnly => format!("The token {token} is read-only."),
-            Self::TokenForOtherPartitions => format!("The token {token} is for other customers."),
+            Self::TokenForOtherCustomers => format!("The token {token} is for other customers."),
             Self::TokenAllows => format!("The token {token} allows it."),
             Self::TokenNetwork(network) => format!("It works from {network}."),
         }
@@ -80,19 +80,19 @@ impl Accounts {
     /// The conditions in the order in which a request meets them.
     pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessFinding> {
         use AccessFinding as Found;
-        let AccessQuestion { user, token, privilege, partition } = question;
+        let AccessQuestion { user, token, privilege, customer } = question;
         let (own, narrowed) = (self.rights_of(user, None), self.rights_of(user, token));
         let mut found = vec![if user.is_active() { Found::UserActive } else { Found::UserSuspended }];
-        if self.suspension(partition).is_some() && !customer_partitions(&user.profile.partitions).is_empty() {
-            found.push(Found::PartitionSuspended);
+        if self.suspension(customer).is_some() && !rate_limited_customers(&user.profile.customers).is_empty() {
+            found.push(Found::CustomerSuspended);
         }
         if narrowed.lacks_second_factor {
             found.push(Found::SecondFactorMissing);
         }
-        if is_of_system(privilege) && partition != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
+        if is_of_system(privilege) && customer != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
             found.push(Found::OnlyInSystem);
         }
-        found.push(if own.reaches(partition) { Found::InPartition } else { Found::NotInPartition });
+        found.push(if own.reaches(customer) { Found::InCustomer } else { Found::NotInCustomer });
         let has =
             self.role(&user.profile.role).into_iter().flat_map(privileges_of).any(|held| held == privilege);
         found.push(if has { Found::RoleHas } else { Found::RoleLacks });
@@ -101,8 +101,8 @@ impl Accounts {
                 Found::TokenExpired
             } else if token.restrictions.is_read_only && !only_reads(privilege) {
                 Found::TokenReadOnly
-            } else if own.reaches(partition) && !narrowed.reaches(partition) {
-                Found::TokenForOtherPartitions
+            } else if own.reaches(customer) && !narrowed.reaches(customer) {
+                Found::TokenForOtherCustomers
             } else {
                 Found::TokenAllows
             });

@@ -3,7 +3,7 @@
 pub(super) mod accounts;
 pub(super) mod api_tokens;
 pub(super) mod explain;
-mod partitions;
+mod customers;
 pub(super) mod reach;
 pub(super) mod refused;
 pub(super) mod rights;

@@ -31,7 +31,7 @@ pub struct Rights {
     is_read_only: bool,
     privileges: BTreeSet<Privilege>,
     /// `None`: all.
-    partitions: Option<BTreeSet<String>>,
+    customers: Option<BTreeSet<String>>,
 }
 
 impl Accounts {
@@ -76,11 +76,11 @@ impl Accounts {
         let applies =
             |privilege: &Privilege| !lacks_second_factor && (!is_read_only || only_reads(*privilege));
         let limits =
-            [&user.profile.partitions].into_iter().chain(token.map(|token| &token.restrictions.partitions));
+            [&user.profile.customers].into_iter().chain(token.map(|token| &token.restrictions.customers));
         let limits = limits.filter(|names| !names.is_empty()).map(|names| BTreeSet::from_iter(names.clone()));
-        let mut partitions = limits.reduce(|own, narrowed| &own & &narrowed);
-        if !customer_partitions(&user.profile.partitions).is_empty() {
-            partitions.iter_mut().for_each(|own| own.retain(|name| self.suspension(name).is_none()));
+        let mut customers = limits.reduce(|own, narrowed| &own & &narrowed);
+        if !rate_limited_customers(&user.profile.customers).is_empty() {
+            customers.iter_mut().for_each(|own| own.retain(|name| self.suspension(name).is_none()));
         }
         Rights {
             user: Some(user.id),
@@ -89,7 +89,7 @@ impl Accounts {
             needs_second_factor,
             is_read_only,
             privileges: role.into_iter().flat_map(privileges_of).filter(applies).collect(),
-            partitions,
+            customers,
         }
     }
 }
@@ -105,13 +105,13 @@ impl Rights {
             needs_second_factor: false,
             is_read_only: false,
             privileges,
-            partitions: None,
+            customers: None,
         }
     }
 
     /// Whether the caller reaches every partition, also future ones.
     pub const fn reaches_all(&self) -> bool {
-        self.partitions.is_none()
+        self.customers.is_none()
     }
 
     /// Which texts of events the caller may read.
@@ -126,8 +126,8 @@ impl Rights {
     }
 
     /// The partitions whose rations the caller uses; none for the provider.
-    pub fn customer_partitions(&self) -> Vec<String> {
-        match self.partitions.as_ref().filter(|own| !own.contains(SYSTEM)) {
+    pub fn rate_limited_customers(&self) -> Vec<String> {
+        match self.customers.as_ref().filter(|own| !own.contains(SYSTEM)) {
             None => Vec::new(),
             // Tokens whose owners have lost their partitions share one ration.
             Some(own) if own.is_empty() => vec![String::new()],
@@ -136,19 +136,19 @@ impl Rights {
     }
 
     /// The same rights in one partition only; `None` if the caller does not reach it.
-    pub fn within(&self, partition: &str) -> Option<Self> {
-        self.reaches(partition)
-            .then(|| Self { partitions: Some([partition.to_owned()].into()), ..self.clone() })
+    pub fn within(&self, customer: &str) -> Option<Self> {
+        self.reaches(customer)
+            .then(|| Self { customers: Some([customer.to_owned()].into()), ..self.clone() })
     }
 
     /// Whether the caller reaches a partition.
-    pub fn reaches(&self, partition: &str) -> bool {
-        self.partitions.as_ref().is_none_or(|own| own.contains(partition))
+    pub fn reaches(&self, customer: &str) -> bool {
+        self.customers.as_ref().is_none_or(|own| own.contains(customer))
     }
 
     /// Whether the caller reaches all of these partitions; an empty list means all that there are.
-    pub fn covers(&self, partitions: &[String]) -> bool {
-        self.reaches_all() || (!partitions.is_empty() && partitions.iter().all(|name| self.reaches(name)))
+    pub fn covers(&self, customers: &[String]) -> bool {
+        self.reaches_all() || (!customers.is_empty() && customers.iter().all(|name| self.reaches(name)))
     }
 
     /// Whether the caller can use a privilege.
@@ -165,9 +165,9 @@ impl Rights {
     }
 
     /// Refuses a caller who cannot use a privilege for the systems of one partition.
-    pub fn require_in(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
-        if !self.reaches(partition) {
-            return Err(Refused::NotFound("customer", partition.to_owned()));
+    pub fn require_in(&self, customer: &str, privilege: Privilege) -> Result<(), Refused> {
+        if !self.reaches(customer) {
+            return Err(Refused::NotFound("customer", customer.to_owned()));
         }
         self.require_in_own(privilege)
     }
@@ -200,27 +200,27 @@ impl Rights {
 
     /// Whether a user exists for the caller. Users of all partitions belong to [`SYSTEM`].
     pub fn sees(&self, user: &User) -> bool {
-        let partitions = &user.profile.partitions;
+        let customers = &user.profile.customers;
         self.user == Some(user.id)
-            || partitions.iter().any(|name| self.reaches(name))
-            || (partitions.is_empty() && self.reaches(SYSTEM))
+            || customers.iter().any(|name| self.reaches(name))
+            || (customers.is_empty() && self.reaches(SYSTEM))
     }
 
     /// Whether the caller is this user, and not a token for only some of the user's partitions.
     pub fn is_wholly(&self, user: &User) -> bool {
-        self.user == Some(user.id) && self.covers(&user.profile.partitions)
+        self.user == Some(user.id) && self.covers(&user.profile.customers)
     }
 
     /// Whether a role exists for the caller.
     pub fn sees_role(&self, role: &Role) -> bool {
-        role.partition == SYSTEM || self.reaches(&role.partition)
+        role.customer == SYSTEM || self.reaches(&role.customer)
     }
 
     /// Refuses a caller who may not act on a user. The user must have no right that the caller
     /// lacks: a new password or token would hand it over.
     pub fn require_over(&self, accounts: &Accounts, user: &User, privilege: Privilege) -> Result<(), Refused> {
         self.require(privilege)?;
-        self.require_partitions(&user.profile.partitions)?;
+        self.require_customers(&user.profile.customers)?;
         accounts.role(&user.profile.role).map_or(Ok(()), |role| self.require_privileges_of(role))
     }
 
@@ -233,8 +233,8 @@ impl Rights {
         }
     }
 
-    pub(super) fn require_partitions(&self, partitions: &[String]) -> Result<(), Refused> {
-        allow(self.covers(partitions), "this concerns customers that are not yours; ask an administrator")
+    pub(super) fn require_customers(&self, customers: &[String]) -> Result<(), Refused> {
+        allow(self.covers(customers), "this concerns customers that are not yours; ask an administrator")
     }
 
     /// Refuses a caller who needs a second factor to give access under a role that needs none: the
@@ -260,8 +260,8 @@ impl Rights {
 
 /// The partitions whose rations a user of these partitions uses. The provider, who is in [`SYSTEM`]
 /// or in all partitions, uses none.
-pub fn customer_partitions(partitions: &[String]) -> &[String] {
-    if partitions.iter().any(|name| name == SYSTEM) { &[] } else { partitions }
+pub fn rate_limited_customers(customers: &[String]) -> &[String] {
+    if customers.iter().any(|name| name == SYSTEM) { &[] } else { customers }
 }
 
 pub(in crate::decide) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {

@@ -58,7 +58,7 @@ pub enum Refused {
     Suspended(String),
     /// The user's partition is suspended.
     #[error("the customer {} is suspended; ask your provider", quoted(.0))]
-    PartitionSuspended(String),
+    CustomerSuspended(String),
     /// Another change of the user came first.
     #[error("{} was changed in the meantime; try again", quoted(.0))]
     Changed(String),
@@ -112,7 +112,7 @@ impl Refused {
             Self::BuiltIn(_) => "built_in",
             Self::LastAdministrator(_) => "last_administrator",
             Self::Suspended(_) => "user_suspended",
-            Self::PartitionSuspended(_) => "partition_suspended",
+            Self::CustomerSuspended(_) => "partition_suspended",
             Self::Changed(_) => "user_changed",
             Self::TokenLimit => "token_limit_reached",
             Self::WrongPassword => "wrong_password",

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use log_format::event::Privilege::{
     AuditEdit, AuditExport, AuditRead, CallsRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead,
-    MailEdit, PartitionEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead,
+    MailEdit, CustomerEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead,
     StorageEdit, TokenAdmin, UserEdit, UserRead, ServerEdit, ServerEnter, ServerOperate, ServerRead, ServerTakeover,
     ServerTakeoverForce,
 };
@@ -33,7 +33,7 @@ pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
         ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, ServerEdit, ServerEnter]);
     let role = |name: &str, groups: &[&[Privilege]]| Role {
         name: name.to_owned(),
-        partition: SYSTEM.to_owned(),
+        customer: SYSTEM.to_owned(),
         privileges: groups.concat().iter().map(|privilege| privilege.name().to_owned()).collect(),
         needs_second_factor: false,
     };
@@ -73,7 +73,7 @@ pub(super) const fn only_reads(privilege: Privilege) -> bool {
 pub(super) const fn is_of_system(privilege: Privilege) -> bool {
     match privilege {
         SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit | HostMembers
-        | LogRead | MailEdit | PartitionEdit | AuditEdit | ServerTakeover | ServerTakeoverForce | StorageEdit
+        | LogRead | MailEdit | CustomerEdit | AuditEdit | ServerTakeover | ServerTakeoverForce | StorageEdit
         | ReplicationEdit => true,
         UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | ServerRead | ServerOperate
         | ServerEdit | ServerEnter | CallsRead => false,
@@ -86,12 +86,12 @@ impl Rules<'_> {
         check_name(&role.name)?;
         let before = before.map(|_| self.custom_role(&role.name).cloned()).transpose()?;
         match &before {
-            Some(before) => role.partition.clone_from(&before.partition),
+            Some(before) => role.customer.clone_from(&before.customer),
             None if self.accounts.role(&role.name).is_some() => {
                 return Err(Refused::Exists("role", role.name));
             }
             None if MAX_ROLES <= self.accounts.roles.len() => return Err(Refused::Full("roles", MAX_ROLES)),
-            None => self.check_partition("partition", &role.partition)?,
+            None => self.check_customer("partition", &role.customer)?,
         }
         if let Some(unknown) = role.privileges.iter().find(|name| Privilege::from_name(name).is_none()) {
             let known = Privilege::ALL.map(Privilege::name).join(", ");
@@ -108,7 +108,7 @@ impl Rules<'_> {
         // A new role has no users yet.
         if before.is_some() {
             for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
-                self.rights.require_partitions(&holder.profile.partitions)?;
+                self.rights.require_customers(&holder.profile.customers)?;
             }
         }
         Ok(if before.as_ref() == Some(&role) {
@@ -134,7 +134,7 @@ impl Rules<'_> {
         }
         let role = self.accounts.role(name).filter(|role| self.rights.sees_role(role));
         let role = role.ok_or_else(|| Refused::NotFound("role", name.to_owned()))?;
-        self.rights.require_partitions(std::slice::from_ref(&role.partition))?;
+        self.rights.require_customers(std::slice::from_ref(&role.customer))?;
         self.rights.require_privileges_of(role)?;
         Ok(role)
     }

@@ -30,14 +30,14 @@ pub(super) struct Rules<'a> {
 
 impl Accounts {
     /// The events that add a partition, for a caller whose right to that is checked.
-    pub(in crate::decide) fn new_partition(
+    pub(in crate::decide) fn new_customer(
         &self,
         sessions: &Sessions,
         name: String,
         now: Timestamp,
     ) -> Decided {
         Rules { accounts: self, sessions, by: &Caller::SYSTEM, rights: Rights::all(), now }
-            .create_partition(name)
+            .create_customer(name)
     }
 
     /// The events that follow from a wanted one, or why it is refused.
@@ -51,8 +51,8 @@ impl Accounts {
         let rights = by.credential.map(|credential| self.rights(sessions, &credential, now)).transpose()?;
         let rules = Rules { accounts: self, sessions, by, rights: rights.unwrap_or_else(Rights::all), now };
         Ok(match wanted {
-            AccountEvent::PartitionCreated(created) => rules.create_partition(created.partition),
-            AccountEvent::PartitionRemoved(removed) => rules.remove_partition(removed.partition),
+            AccountEvent::CustomerCreated(created) => rules.create_customer(created.customer),
+            AccountEvent::CustomerRemoved(removed) => rules.remove_customer(removed.customer),
             AccountEvent::RoleDefined(defined) => rules.define_role(defined),
             AccountEvent::RoleRemoved(removed) => rules.remove_role(&removed.role.name),
             AccountEvent::UserCreated(created) => rules.create_user(created),
@@ -68,7 +68,7 @@ impl Accounts {
             AccountEvent::ApiTokensRevoked(revoked) => rules.revoke_tokens(revoked),
             AccountEvent::ApiTokensUsed(used) => rules.note_uses(used),
             AccountEvent::SessionsUsed(used) => rules.require_host_caller().map(|()| sessions.note_uses(used, now)),
-            AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_) => {
+            AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_) => {
                 Err(Refused::Forbidden("that is a command about servers, too".to_owned()))
             }
             AccountEvent::CallerIdentified(_) => {

@@ -1,12 +1,12 @@
 //! Suspended partitions, and which users that shuts out.
 
-use log_format::event::PartitionSuspended;
+use log_format::event::CustomerSuspended;
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::{Accounts, User};
-use super::reach::customer_partitions;
+use super::reach::rate_limited_customers;
 use super::refused::Refused;
 
 /// The suspension of a partition.
@@ -24,22 +24,22 @@ pub struct Suspension {
 
 impl Accounts {
     /// The suspension of a partition.
-    pub fn suspension(&self, partition: &str) -> Option<&Suspension> {
-        self.suspended.get(partition)
+    pub fn suspension(&self, customer: &str) -> Option<&Suspension> {
+        self.suspended.get(customer)
     }
 
     /// Refuses a customer's user, all of whose partitions are suspended.
     pub fn require_unsuspended(&self, user: &User) -> Result<(), Refused> {
-        let own = customer_partitions(&user.profile.partitions);
+        let own = rate_limited_customers(&user.profile.customers);
         match own.first().filter(|_| own.iter().all(|name| self.suspended.contains_key(name))) {
-            Some(partition) => Err(Refused::PartitionSuspended(partition.clone())),
+            Some(customer) => Err(Refused::CustomerSuspended(customer.clone())),
             None => Ok(()),
         }
     }
 
-    pub(super) fn suspend(&mut self, event: PartitionSuspended, at: Timestamp) {
-        let PartitionSuspended { partition, reason, running, is_removed } = event;
-        let since = self.suspension(&partition).map_or(at, |before| before.since);
-        self.suspended.insert(partition, Suspension { since, reason, running, is_removed });
+    pub(super) fn suspend(&mut self, event: CustomerSuspended, at: Timestamp) {
+        let CustomerSuspended { customer, reason, running, is_removed } = event;
+        let since = self.suspension(&customer).map_or(at, |before| before.since);
+        self.suspended.insert(customer, Suspension { since, reason, running, is_removed });
     }
 }

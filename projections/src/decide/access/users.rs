@@ -69,14 +69,14 @@ impl Rules<'_> {
     }
 
     fn check_profile(&self, id: UserId, profile: &mut Profile) -> Result<(), Refused> {
-        let Profile { email, status: _, role, partitions, first_name, last_name, phone, fax } = profile;
+        let Profile { email, status: _, role, customers, first_name, last_name, phone, fax } = profile;
         check_email(email)?;
         for (field, text) in
             [("first_name", first_name), ("last_name", last_name), ("phone", phone), ("fax", fax)]
         {
             check_text(field, text)?;
         }
-        self.check_grant(self.accounts.user(id), role, partitions)?;
+        self.check_grant(self.accounts.user(id), role, customers)?;
         if self.accounts.user_by_email(email).is_some_and(|other| other.id != id) {
             return Err(Refused::Exists("user", email.clone()));
         }
@@ -88,31 +88,31 @@ impl Rules<'_> {
         &self,
         user: Option<&User>,
         name: &str,
-        partitions: &mut Vec<String>,
+        customers: &mut Vec<String>,
     ) -> Result<(), Refused> {
         let visible = || self.accounts.roles().filter(|role| self.rights.sees_role(role));
         let role = visible().find(|role| role.name == name).ok_or_else(|| {
             let names: Vec<&str> = visible().take(ROLES_SHOWN).map(|role| role.name.as_str()).collect();
             Refused::invalid("role", name, format!("is not a role; use one such as {}", names.join(", ")))
         })?;
-        self.check_partitions(partitions)?;
+        self.check_customers(customers)?;
         if name == ADMINISTRATOR {
-            partitions.clear();
+            customers.clear();
         }
-        if partitions.is_empty() && !GLOBAL_ROLES.contains(&name) {
+        if customers.is_empty() && !GLOBAL_ROLES.contains(&name) {
             return Err(Refused::invalid("partitions", name, "is a role for customers; name at least one"));
         }
-        if role.partition != SYSTEM && partitions.iter().any(|given| *given != role.partition) {
+        if role.customer != SYSTEM && customers.iter().any(|given| *given != role.customer) {
             return Err(Refused::invalid(
                 "role",
                 name,
-                format!("applies only to the customer {}", role.partition),
+                format!("applies only to the customer {}", role.customer),
             ));
         }
         self.rights.require_privileges_of(role)?;
-        if user.is_none_or(|user| user.profile.role != name || user.profile.partitions != *partitions) {
+        if user.is_none_or(|user| user.profile.role != name || user.profile.customers != *customers) {
             self.rights.require_as_strict(role)?;
         }
-        self.rights.require_partitions(partitions)
+        self.rights.require_customers(customers)
     }
 }

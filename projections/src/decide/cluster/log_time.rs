@@ -84,8 +84,8 @@ fn end_of(event: &mut Event) -> Option<&mut Timestamp> {
         Event::Denylist(DenylistEvent::AddressDenied(denied)) => denied.until.as_mut(),
         Event::Denylist(DenylistEvent::AddressAllowed(allowed)) => allowed.until.as_mut(),
         Event::Compute(event) => match &mut **event {
-            log_format::event::ComputeEvent::PartitionListed(listed) => listed.until.as_mut(),
-            log_format::event::ComputeEvent::PartitionUnblocked(unblocked) => Some(&mut unblocked.until),
+            log_format::event::ComputeEvent::CustomerListed(listed) => listed.until.as_mut(),
+            log_format::event::ComputeEvent::CustomerUnblocked(unblocked) => Some(&mut unblocked.until),
             _ => None,
         },
         Event::Settings(SettingsEvent::Changed(changed)) => {

@@ -6,7 +6,7 @@ mod batch;
 mod calls;
 mod certificate;
 mod fencing;
-mod partition;
+mod customer;
 mod ports;
 mod probed;
 mod remote;
@@ -31,7 +31,7 @@ pub use self::batch::BatchCommand;
 pub use self::calls::{RecordedSystem, RetentionChange};
 pub use self::certificate::CertificateCommand;
 pub use self::fencing::FencingReport;
-pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, UsageReport};
+pub use self::customer::{DescriptionChange, NetworkOffer, CustomerCommand, UsageReport};
 pub use self::ports::PortsChange;
 pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
@@ -68,7 +68,7 @@ pub struct NewServer {
     /// The encrypted root password.
     pub password: Option<Sealed>,
     /// The partition (tenant) that will own the server.
-    pub partition: Option<String>,
+    pub customer: Option<String>,
     /// The host that will run the server.
     pub host: Option<HostId>,
     /// The name of the pool that will hold the server's volume.
@@ -94,7 +94,7 @@ impl NewServer {
             name: name.to_owned(),
             source,
             password: None,
-            partition: None,
+            customer: None,
             host: None,
             pool: None,
             engine: None,
@@ -493,7 +493,7 @@ pub enum ComputeCommand {
     /// What a host has learnt from outside the cluster. Unlike a report, it can be refused.
     RemoteReport(RemoteReport),
     /// A command about the customer whose partition has this name.
-    Partition(String, PartitionCommand),
+    Customer(String, CustomerCommand),
     /// Choose the partitions that may put servers on a network of the provider.
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
@@ -515,7 +515,7 @@ pub enum ComputeCommand {
     /// Changes how long calls are kept.
     KeepCalls(RetentionChange),
     /// Chooses what toll fraud leads to at a customer.
-    SetTolls(log_format::event::PartitionTollsSet),
+    SetTolls(log_format::event::CustomerTollsSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
     ReadCalls(Vec<RecordedSystem>, bool),
     /// A command about the same work for many servers.

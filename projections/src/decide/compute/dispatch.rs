@@ -3,7 +3,7 @@
 use log_format::event::{Event, RepositoryRemovalSet};
 
 use super::command::{
-    ComputeCommand, NetworkOffer, NewRestore, PartitionCommand, Probed, RemoteCommand, RemoteReport,
+    ComputeCommand, NetworkOffer, NewRestore, CustomerCommand, Probed, RemoteCommand, RemoteReport,
     RoutingCommand, Trusted,
 };
 use super::rules::{Decided, Rules};
@@ -22,7 +22,7 @@ pub(in crate::decide) fn decide(
     let keeps_settings = keeps_settings(&asked);
     let rules = Rules { model, compute: &model.compute, rights, command, now, keeps_settings, probed: &[] };
     let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
-    let is_resumption = matches!(asked, ComputeCommand::Partition(_, PartitionCommand::Resume));
+    let is_resumption = matches!(asked, ComputeCommand::Customer(_, CustomerCommand::Resume));
     let is_trial = matches!(asked, ComputeCommand::Remote(RemoteCommand::TryImport(_)));
     let mut events = dispatch(&rules, asked)?;
     if is_report {
@@ -65,13 +65,13 @@ fn require_host(rules: &Rules<'_>) -> Result<(), Refused> {
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
     match asked {
         ComputeCommand::Report(report) => require_host(rules).map(|()| rules.report(report)),
-        ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
+        ComputeCommand::Customer(customer, asked) => rules.decide_for_customer(customer, asked),
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
         ComputeCommand::RemoteReport(own) => dispatch_remote_report(rules, own),
         ComputeCommand::MakePool { host, name, kind, site } => rules.make_pool((host, name), kind, site),
         ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
-        ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
+        ComputeCommand::SetQuotas(customer, quotas) => rules.set_quotas(customer, quotas),
         ComputeCommand::SetBillingZone(zone) => rules.set_billing_zone(&zone),
         ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
         ComputeCommand::AddNetwork(new, uses, policy) => rules.add_network(new, uses, policy, <_>::default()),
@@ -99,7 +99,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
         ComputeCommand::Clone(new) => rules.clone_server(new),
         ComputeCommand::Restore { point, name, card, with_trunks } => {
-            rules.restore(NewRestore { point, name, card, with_trunks, partition: None })
+            rules.restore(NewRestore { point, name, card, with_trunks, customer: None })
         }
         ComputeCommand::Change(server, change, options) => rules.change(server, change, options),
         ComputeCommand::AddAddress(server, request) => rules.add_address(server, request),

@@ -21,7 +21,7 @@ mod values;
 pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed, TestCallCommand};
 pub use command::{
     BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
-    NewRouting, PartitionCommand, RecordedSystem, RetentionChange, Retired, RoutineResult, RoutingCommand,
+    NewRouting, CustomerCommand, RecordedSystem, RetentionChange, Retired, RoutineResult, RoutingCommand,
     Trusted, UsageReport,
 };
 pub use command::{
@@ -37,10 +37,10 @@ pub(crate) use copies::routine::MAX_RESULTS;
 pub use copies::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
 pub use customers::first_server::NoCopiesReason;
 pub use customers::lifecycle::Contents;
-pub use customers::partition_lists::MAX_PARTITION_ENTRIES;
+pub use customers::customer_lists::MAX_CUSTOMER_ENTRIES;
 pub(in crate::decide) use customers::quotas::check_account_quotas;
 pub use customers::quotas::{amount_text, default_quota};
-pub(in crate::decide) use customers::removal::keep_partition;
+pub(in crate::decide) use customers::removal::keep_customer;
 pub(in crate::decide) use dispatch::decide;
 pub use failover::automatic::{COLD_START_WAIT, FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use failover::drain::DrainState;
@@ -82,7 +82,7 @@ pub use state::kept::{CustomerStage, KeptCustomer, KeptServer};
 pub use state::networks::Holder;
 pub use state::outages::{Downtime, OutageRecord, Outages};
 pub use state::owners::FormerCalls;
-pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
+pub use state::customer_lists::{CustomerEntry, CustomerLists, Unblock};
 pub use state::routine::Routine;
 pub use state::servers::AddedImage;
 pub use state::sites::{ServerAtSite, SiteState, SourceServer, ReportedState};

@@ -43,7 +43,7 @@ impl<'a> Rules<'a> {
         if let ComputeEvent::ServerAdded(added) = &**event {
             self.check_quotas(added.server, None, &added.profile)
         } else if let ComputeEvent::ServerChanged(changed) = &**event {
-            let before = Some(&changed.before).filter(|before| before.partition == changed.after.partition);
+            let before = Some(&changed.before).filter(|before| before.customer == changed.after.customer);
             self.check_quotas(changed.server, before, &changed.after)
         } else {
             Ok(())
@@ -67,7 +67,7 @@ impl<'a> Rules<'a> {
 
     /// Finds a virtual server, and checks that the caller has this privilege for it.
     pub(super) fn server(&self, id: ServerId, privilege: Privilege) -> Result<&'a Server, Refused> {
-        let server = self.compute.server(id).filter(|server| self.rights.reaches(&server.profile.partition));
+        let server = self.compute.server(id).filter(|server| self.rights.reaches(&server.profile.customer));
         let server = server.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         self.rights.require(privilege)?;
         Ok(server)

@@ -16,7 +16,7 @@ pub(super) mod kept;
 pub(super) mod networks;
 pub(super) mod outages;
 pub(super) mod owners;
-pub(super) mod partition_lists;
+pub(super) mod customer_lists;
 mod reachability;
 pub(super) mod routine;
 pub(super) mod servers;
@@ -32,7 +32,7 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, ReachRule, PartitionDescribed, PartitionTollsSet, RecoveryPoint, Pool, PoolRef,
+    NetworkPolicy, NetworkServices, ReachRule, CustomerDescribed, CustomerTollsSet, RecoveryPoint, Pool, PoolRef,
     PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, ServerNetwork, ServerSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, RecoveryPointId, RunId, SecretId, ServerId};
@@ -46,7 +46,7 @@ use self::defaults::EffectiveDefaults;
 use self::failover::{Drain, HostLeases};
 use self::job::{Job, Run};
 use self::networks::{Bridges, Routes};
-use self::partition_lists::AllLists;
+use self::customer_lists::AllLists;
 use self::routine::Routines;
 use self::servers::{AddedImage, ServiceFacts};
 use self::sites::Sites;
@@ -137,7 +137,7 @@ impl Server {
     pub fn is_in(&self, selection: &Selection) -> bool {
         match selection {
             Selection::All => true,
-            Selection::Partition(partition) => *partition == self.profile.partition,
+            Selection::Customer(customer) => *customer == self.profile.customer,
             Selection::Listed(servers) => servers.contains(&self.id),
         }
     }
@@ -149,7 +149,7 @@ impl Server {
 
     /// The id, name and partition by which events refer to this server.
     pub fn subject(&self) -> Subject {
-        Subject { id: self.id, name: self.profile.name.clone(), partition: self.profile.partition.clone() }
+        Subject { id: self.id, name: self.profile.name.clone(), customer: self.profile.customer.clone() }
     }
 }
 
@@ -359,7 +359,7 @@ pub struct Compute {
     #[serde(rename = "terms")]
     pub(super) customer_limits: CustomerLimits,
     /// What the provider has written about customers.
-    pub(super) descriptions: BTreeMap<String, PartitionDescribed>,
+    pub(super) descriptions: BTreeMap<String, CustomerDescribed>,
     /// The open batches and the last ended ones, in the order of their start.
     batches: Vec<Batch>,
     pub(super) defaults: Option<Defaults>,
@@ -368,7 +368,7 @@ pub struct Compute {
     /// What the cluster, under `None`, and each customer have chosen for their calls.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// What toll fraud leads to at each customer.
-    pub(super) tolls: BTreeMap<String, PartitionTollsSet>,
+    pub(super) tolls: BTreeMap<String, CustomerTollsSet>,
     /// The home country of the cluster, under `None`, and of each customer.
     #[serde(default)]
     pub(super) homes: BTreeMap<Option<String>, log_format::event::Country>,
@@ -620,18 +620,18 @@ impl Compute {
 
     /// The first kind of object that a partition still owns, such as "networks"; `None`: it owns
     /// none.
-    pub(in crate::decide) fn use_of(&self, partition: &str) -> Option<&'static str> {
+    pub(in crate::decide) fn use_of(&self, customer: &str) -> Option<&'static str> {
         let uses = [
-            ("virtual servers", self.servers().any(|server| server.profile.partition == partition)),
-            ("networks", self.networks().any(|network| network.partition == partition)),
+            ("virtual servers", self.servers().any(|server| server.profile.customer == customer)),
+            ("networks", self.networks().any(|network| network.customer == customer)),
             (
                 "backups",
                 self.points()
-                    .any(|own| own.profile.partition == partition && !self.is_kept_for_undelete(own)),
+                    .any(|own| own.profile.customer == customer && !self.is_kept_for_undelete(own)),
             ),
             (
                 "sites",
-                self.sites().filter_map(|state| state.site.policy()).any(|customer_limits| customer_limits.partition == partition),
+                self.sites().filter_map(|state| state.site.policy()).any(|customer_limits| customer_limits.customer == customer),
             ),
         ];
         uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))

@@ -12,7 +12,7 @@ use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use super::{customers, rules};
 use crate::alert_kinds::AlertKind;
-use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Server, customer_partitions, plain_email};
+use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Server, rate_limited_customers, plain_email};
 
 /// The most customers who are mailed about one change of alerts; an entry holds 1,024 events.
 const MAX_CUSTOMERS: usize = 512;
@@ -22,10 +22,10 @@ const MAX_CUSTOMERS: usize = 512;
 fn concerns_customer(
     compute: &Compute,
     (alert, is_beginning): (&Alert, bool),
-    partition: &str,
+    customer: &str,
     now: Timestamp,
 ) -> bool {
-    let mut own = alert.servers.iter().filter(|server| server.partition == partition);
+    let mut own = alert.servers.iter().filter(|server| server.customer == customer);
     if alert.subject.kind == SubjectKind::Server {
         // The end of an outage has a mail of its own.
         let is_outage = AlertKind::of(alert).and_then(AlertKind::outage).is_some();
@@ -45,7 +45,7 @@ fn concerns_customer(
 /// Whether a user may get mails about alerts: about all of them, or about those of own servers.
 pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
     let rights = accounts.rights_of(user, None);
-    let is_customer = !customer_partitions(&user.profile.partitions).is_empty();
+    let is_customer = !rate_limited_customers(&user.profile.customers).is_empty();
     rights.require_in_own(Privilege::ServerRead).is_ok()
         && (is_customer || (rights.reaches_all() && rights.has(Privilege::HostRead)))
 }
@@ -111,7 +111,7 @@ impl Mail {
         let choosers = self.alert_choices.keys().filter_map(|id| accounts.user(*id));
         let users = accounts.administrators().chain(choosers).filter(|user| {
             user.is_active()
-                && customer_partitions(&user.profile.partitions).is_empty()
+                && rate_limited_customers(&user.profile.customers).is_empty()
                 && self.wants_alerts(user, compute)
                 && may_get_alerts(accounts, user)
         });
@@ -131,25 +131,25 @@ impl Mail {
         if !self.is_notifying() || MAX_WAITING / 2 <= self.outbox.queue(Channel::Mail).waiting().len() {
             return Vec::new();
         }
-        let mut by_partition = BTreeMap::<&String, BTreeSet<&String>>::new();
+        let mut by_customer = BTreeMap::<&String, BTreeSet<&String>>::new();
         let chosen = self.alert_choices.iter().filter(|(_, is_wanted)| **is_wanted);
         let users = chosen
             .filter_map(|(id, _)| accounts.user(*id))
             .filter(|user| user.is_active() && user.has_used_address);
         for user in users {
-            let may_know = |partition: &&String| {
-                concerns(partition)
-                    && accounts.rights_of(user, None).require_in(partition, Privilege::ServerRead).is_ok()
+            let may_know = |customer: &&String| {
+                concerns(customer)
+                    && accounts.rights_of(user, None).require_in(customer, Privilege::ServerRead).is_ok()
             };
-            for partition in customer_partitions(&user.profile.partitions).iter().filter(may_know) {
-                by_partition.entry(partition).or_default().insert(&user.profile.email);
+            for customer in rate_limited_customers(&user.profile.customers).iter().filter(may_know) {
+                by_customer.entry(customer).or_default().insert(&user.profile.email);
             }
         }
-        let mail = |(partition, addresses): (&String, BTreeSet<&String>)| MessagesQueued {
-            topics: vec![Topic::PartitionAlerts { partition: partition.clone() }],
+        let mail = |(customer, addresses): (&String, BTreeSet<&String>)| MessagesQueued {
+            topics: vec![Topic::CustomerAlerts { customer: customer.clone() }],
             to: Addressees::Mail(addresses.into_iter().take(customers::MAX_SUBSCRIBERS).cloned().collect()),
         };
-        by_partition.into_iter().take(MAX_CUSTOMERS).map(mail).collect()
+        by_customer.into_iter().take(MAX_CUSTOMERS).map(mail).collect()
     }
 }
 
@@ -161,8 +161,8 @@ impl Model {
         is_beginning: bool,
     ) -> Vec<MessagesQueued> {
         let now = self.last_accepted_at();
-        self.mail.mails_for_customers(&self.accounts, |partition| {
-            alerts.iter().any(|alert| concerns_customer(&self.compute, (alert, is_beginning), partition, now))
+        self.mail.mails_for_customers(&self.accounts, |customer| {
+            alerts.iter().any(|alert| concerns_customer(&self.compute, (alert, is_beginning), customer, now))
         })
     }
 
@@ -172,12 +172,12 @@ impl Model {
         ended: &OutageEnded,
         now: Timestamp,
     ) -> Option<MessagesQueued> {
-        let (outage, partition) = (&ended.outage, ended.outage.subject.partition.as_str());
+        let (outage, customer) = (&ended.outage, ended.outage.subject.customer.as_str());
         let is_told = outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
         let is_held_back =
-            outage.cause != OutageCause::HostDown && self.mail.alerts.is_rate_limited(partition, now);
+            outage.cause != OutageCause::HostDown && self.mail.alerts.is_rate_limited(customer, now);
         (is_told && !is_held_back)
-            .then(|| self.mail.mails_for_customers(&self.accounts, |own| own == partition).pop())?
+            .then(|| self.mail.mails_for_customers(&self.accounts, |own| own == customer).pop())?
     }
 
     /// Mails to those of the provider who get alerts, if there are any.

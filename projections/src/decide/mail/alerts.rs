@@ -163,7 +163,7 @@ impl Alerts {
 /// The customer who can cause an alert at will, since it is about a server of his.
 fn customer_of(alert: &Alert) -> Option<&str> {
     let server = alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server)?;
-    Some(server.partition.as_str()).filter(|partition| *partition != SYSTEM)
+    Some(server.customer.as_str()).filter(|customer| *customer != SYSTEM)
 }
 
 /// Raises those of a host's alerts that are news. A host repeats them until they are in the log.

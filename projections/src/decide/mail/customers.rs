@@ -14,7 +14,7 @@ use super::calendar::{Calendar, Day};
 use super::causes::blocked_attacker;
 use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
-use crate::decide::{Accounts, Model, User, customer_partitions};
+use crate::decide::{Accounts, Model, User, rate_limited_customers};
 
 /// The most users of one partition who get these mails.
 pub(super) const MAX_SUBSCRIBERS: usize = 20;
@@ -49,45 +49,45 @@ impl Subscriptions {
     }
 
     /// The number of users of a partition, other than this one, who get mails.
-    pub(super) fn others(&self, partition: &str, user: UserId) -> usize {
-        self.0.get(partition).map_or(0, |own| own.users.iter().filter(|id| **id != user).count())
+    pub(super) fn others(&self, customer: &str, user: UserId) -> usize {
+        self.0.get(customer).map_or(0, |own| own.users.iter().filter(|id| **id != user).count())
     }
 
     pub(super) fn record(&mut self, topic: &Topic, at: Timestamp) {
-        if let Topic::PartitionAttack { partition, group } = topic
-            && let Some(own) = self.0.get_mut(partition)
+        if let Topic::CustomerAttack { customer, group } = topic
+            && let Some(own) = self.0.get_mut(customer)
         {
             own.attacks.push_back((at, *group));
             own.attacks.drain(..own.attacks.len().saturating_sub(MAX_A_DAY));
-        } else if let Topic::PartitionSummary { partition, day } = topic
-            && let Some(own) = self.0.get_mut(partition)
+        } else if let Topic::CustomerSummary { customer, day } = topic
+            && let Some(own) = self.0.get_mut(customer)
         {
             own.last_summary = *day;
         }
     }
 
-    pub(super) fn forget(&mut self, partition: &str) {
-        self.0.remove(partition);
+    pub(super) fn forget(&mut self, customer: &str) {
+        self.0.remove(customer);
     }
 }
 
 impl Mail {
     /// Follows a user's choice and partitions. The first summary of a partition is the next one.
-    pub(super) fn subscribe(&mut self, user: UserId, partitions: &[String], at: Timestamp) {
+    pub(super) fn subscribe(&mut self, user: UserId, customers: &[String], at: Timestamp) {
         self.subscriptions.0.values_mut().for_each(|own| _ = own.users.remove(&user));
         let wants_any = self.choices.get(&user).is_some_and(|choice| *choice != MailChoice::default());
         let Day(last_summary) = self.last_summary_due(at);
-        for partition in customer_partitions(partitions).iter().filter(|_| wants_any) {
+        for customer in rate_limited_customers(customers).iter().filter(|_| wants_any) {
             let new = || Subscription { last_summary, ..Subscription::default() };
-            self.subscriptions.0.entry(partition.clone()).or_insert_with(new).users.insert(user);
+            self.subscriptions.0.entry(customer.clone()).or_insert_with(new).users.insert(user);
         }
     }
 
     /// The summaries that are due for partitions.
-    pub fn partition_summaries_due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
+    pub fn customer_summaries_due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let Day(day) = self.last_summary_due(now);
         let topics =
-            self.subscriptions.0.keys().map(|name| Topic::PartitionSummary { partition: name.clone(), day });
+            self.subscriptions.0.keys().map(|name| Topic::CustomerSummary { customer: name.clone(), day });
         topics.filter(|topic| self.addressees_of_summary(accounts, topic, now).is_some()).collect()
     }
 
@@ -98,10 +98,10 @@ impl Mail {
         topic: &Topic,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let Topic::PartitionSummary { partition, day } = topic else { return None };
-        let is_new = self.subscriptions.0.get(partition)?.last_summary < *day;
+        let Topic::CustomerSummary { customer, day } = topic else { return None };
+        let is_new = self.subscriptions.0.get(customer)?.last_summary < *day;
         (is_new && self.notifications.daily_summary && Day(*day) == self.last_summary_due(now))
-            .then(|| self.subscribers(accounts, partition, |choice| choice.daily_summary, now))?
+            .then(|| self.subscribers(accounts, customer, |choice| choice.daily_summary, now))?
     }
 
     fn last_summary_due(&self, now: Timestamp) -> Day {
@@ -112,14 +112,14 @@ impl Mail {
     pub(super) fn subscribers(
         &self,
         accounts: &Accounts,
-        partition: &str,
+        customer: &str,
         wants: fn(MailChoice) -> bool,
         now: Timestamp,
     ) -> Option<Addressees> {
         let has_room = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
-        let own = self.subscriptions.0.get(partition).filter(|_| has_room && self.is_notifying())?;
+        let own = self.subscriptions.0.get(customer).filter(|_| has_room && self.is_notifying())?;
         let may_know = |user: &&User| {
-            user.is_active() && accounts.rights_of(user, None).require_in(partition, Privilege::SipRead).is_ok()
+            user.is_active() && accounts.rights_of(user, None).require_in(customer, Privilege::SipRead).is_ok()
         };
         let chosen = own.users.iter().filter(|id| self.choices.get(id).copied().is_some_and(wants));
         let today = own.attacks.iter().filter(|(at, _)| now.since(*at) < DAY).count();
@@ -136,8 +136,8 @@ impl Mail {
 pub(super) fn attack_mail(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
     let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else { return None };
     let mail = Some(&model.mail).filter(|mail| !mail.subscriptions.0.is_empty())?;
-    let partition = model.owners().of(attack.victim)?;
-    let mailed = &mail.subscriptions.0.get(partition)?.attacks;
+    let customer = model.owners().of(attack.victim)?;
+    let mailed = &mail.subscriptions.0.get(customer)?.attacks;
     let is_reblocked = events.iter().any(|event| event.kind() == log_format::event::Kind::UnblockEnded);
     // The source of an attack without a block is erasable, and must not be in the queued event.
     let is_blocked = is_reblocked || events.iter().any(|event| blocked_attacker(event).is_some());
@@ -149,9 +149,9 @@ pub(super) fn attack_mail(model: &Model, events: &[Event], at: Timestamp) -> Opt
     if !is_unrecorded || RATE_LIMITS.iter().any(|(most, time)| *most <= within(*time).count()) {
         return None;
     }
-    let to = mail.subscribers(&model.accounts, partition, |choice| choice.each_attack, at)?;
+    let to = mail.subscribers(&model.accounts, customer, |choice| choice.each_attack, at)?;
     Some(MessagesQueued {
-        topics: vec![Topic::PartitionAttack { partition: partition.to_owned(), group }],
+        topics: vec![Topic::CustomerAttack { customer: customer.to_owned(), group }],
         to,
     })
 }

@@ -17,7 +17,7 @@ use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{User, customer_partitions};
+use crate::decide::{User, rate_limited_customers};
 
 /// The most messages that wait in one queue. With one more, the oldest counts as failed:
 /// a customer's before the provider's.
@@ -301,7 +301,7 @@ impl Outbox {
                     to: to.cloned(),
                     user: user.map(|user| user.id),
                     is_for_customer: user
-                        .is_some_and(|user| !customer_partitions(&user.profile.partitions).is_empty()),
+                        .is_some_and(|user| !rate_limited_customers(&user.profile.customers).is_empty()),
                     index,
                     queued_at: at,
                     attempts: 0,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
-use crate::decide::{Accounts, Model, Refused, Rights, SYSTEM, User, customer_partitions, quoted};
+use crate::decide::{Accounts, Model, Refused, Rights, SYSTEM, User, rate_limited_customers, quoted};
 
 /// The most mails a day to an address with which no user has signed in.
 const MAX_TO_UNUSED_ADDRESS: usize = 5;
@@ -18,7 +18,7 @@ const MAX_TO_UNUSED_ADDRESS: usize = 5;
 const MAX_TO_USED_ADDRESS: usize = 30;
 /// The mails a day of a partition: so many, and [`MAILS_PER_USER`] for each of its users. Used
 /// addresses may take as many again, so that a flood of invitations hides no security change.
-const MAILS_PER_PARTITION: usize = 100;
+const MAILS_PER_CUSTOMER: usize = 100;
 const MAILS_PER_USER: usize = 3;
 /// Customers cause no mail while so many wait. The rest of the queue is the provider's.
 const MAX_WAITING_FOR_CUSTOMERS: usize = MAX_WAITING / 2;
@@ -30,7 +30,8 @@ const MAX_ADDRESSES: usize = 40_000;
 pub(super) struct CustomerMails {
     day: u64,
     by_address: BTreeMap<String, usize>,
-    by_partition: BTreeMap<String, usize>,
+    #[serde(rename = "by_partition")]
+    by_customer: BTreeMap<String, usize>,
 }
 
 impl CustomerMails {
@@ -39,17 +40,17 @@ impl CustomerMails {
         if self.day != day_of(at) {
             *self = Self { day: day_of(at), ..Self::default() };
         }
-        let Some((_, partition)) = self.least_used_partition(user) else { return };
-        *self.by_partition.entry(partition.clone()).or_default() += 1;
+        let Some((_, customer)) = self.least_used_customer(user) else { return };
+        *self.by_customer.entry(customer.clone()).or_default() += 1;
         if self.can_count(address) {
             *self.by_address.entry(address.to_owned()).or_default() += 1;
         }
     }
 
     /// The one of a customer's partitions that pays for a mail, with its count.
-    fn least_used_partition<'a>(&self, user: &'a User) -> Option<(usize, &'a String)> {
-        let partitions = customer_partitions(&user.profile.partitions).iter();
-        partitions.map(|name| (self.by_partition.get(name).copied().unwrap_or_default(), name)).min()
+    fn least_used_customer<'a>(&self, user: &'a User) -> Option<(usize, &'a String)> {
+        let customers = rate_limited_customers(&user.profile.customers).iter();
+        customers.map(|name| (self.by_customer.get(name).copied().unwrap_or_default(), name)).min()
     }
 
     fn can_count(&self, address: &str) -> bool {
@@ -68,20 +69,20 @@ impl Mail {
     ) -> Result<(), Refused> {
         let none = CustomerMails::default();
         let today = if self.customer_mails.day == day_of(now) { &self.customer_mails } else { &none };
-        let Some((count, partition)) = today.least_used_partition(user) else { return Ok(()) };
-        let of_partition = MAILS_PER_PARTITION + MAILS_PER_USER * accounts.member_count(partition);
-        let (of_address, of_partition) = if user.has_used_address && user.profile.email == address {
-            (MAX_TO_USED_ADDRESS, 2 * of_partition)
+        let Some((count, customer)) = today.least_used_customer(user) else { return Ok(()) };
+        let of_customer = MAILS_PER_CUSTOMER + MAILS_PER_USER * accounts.member_count(customer);
+        let (of_address, of_customer) = if user.has_used_address && user.profile.email == address {
+            (MAX_TO_USED_ADDRESS, 2 * of_customer)
         } else {
-            (MAX_TO_UNUSED_ADDRESS, of_partition)
+            (MAX_TO_UNUSED_ADDRESS, of_customer)
         };
         let waiting = self.outbox.queue(Channel::Mail).waiting().len();
         // A busy partition stops sooner, and so leaves room for the quiet ones.
         let is_crowded = MAX_WAITING_FOR_CUSTOMERS <= waiting + count.min(waiting);
         let reason = if today.by_address.get(address).is_some_and(|sent| of_address <= *sent) {
             format!("{} has had its {of_address} mails of today; try again tomorrow", quoted(address))
-        } else if of_partition <= count {
-            format!("the customer {partition} has had its {of_partition} mails of today; try again tomorrow")
+        } else if of_customer <= count {
+            format!("the customer {customer} has had its {of_customer} mails of today; try again tomorrow")
         } else if is_crowded || !today.can_count(address) {
             "customers have caused too many mails; try again later".to_owned()
         } else {

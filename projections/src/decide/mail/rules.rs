@@ -148,19 +148,19 @@ fn choose_alerts(
 /// Refuses one more user who gets notifications: of the provider, or of one of the user's
 /// partitions.
 fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
-    use super::customers::MAX_SUBSCRIBERS as MAX_OF_PARTITION;
-    let own = crate::decide::customer_partitions(&user.profile.partitions);
+    use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
+    let own = crate::decide::rate_limited_customers(&user.profile.customers);
     if let Some(full) =
-        own.iter().find(|name| MAX_OF_PARTITION <= model.mail.subscriptions.others(name, user.id))
+        own.iter().find(|name| MAX_OF_CUSTOMER <= model.mail.subscriptions.others(name, user.id))
     {
-        let detail = format!("{MAX_OF_PARTITION} users of {full} get notifications, which is the limit");
+        let detail = format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
         return Err(Refused::Conflict("list_full", detail));
     }
     let chosen =
         model.mail.choices.iter().filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());
     let others = chosen.filter_map(|(id, _)| model.accounts.user(*id));
     let of_provider =
-        others.filter(|other| crate::decide::customer_partitions(&other.profile.partitions).is_empty());
+        others.filter(|other| crate::decide::rate_limited_customers(&other.profile.customers).is_empty());
     if own.is_empty() && MAX_SUBSCRIBERS <= of_provider.count() {
         return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
     }
@@ -198,16 +198,16 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
             let is_wanted = !model.settings.webhook.is_empty() && model.knows_host(*host);
             (is_wanted && mail.is_new_failure(*host, *enforced)).then_some(Addressees::Webhook)
         }
-        Topic::PartitionSummary { .. } => mail.addressees_of_summary(&model.accounts, &topic, now),
+        Topic::CustomerSummary { .. } => mail.addressees_of_summary(&model.accounts, &topic, now),
         Topic::StaleDevices { .. } => mail.addressees_of_stale_devices(&model.accounts, &topic, now),
         Topic::Attack { .. }
-        | Topic::PartitionAttack { .. }
+        | Topic::CustomerAttack { .. }
         | Topic::TokenCreated { .. }
         | Topic::Login { .. }
         | Topic::Security { .. }
         | Topic::Abuse { .. }
         | Topic::Alerts { .. }
-        | Topic::PartitionAlerts { .. }
+        | Topic::CustomerAlerts { .. }
         | Topic::Incident { .. } => None,
     };
     Some(MessagesQueued { topics: vec![topic], to: to? }.into())

@@ -21,21 +21,21 @@ const DAY: Duration = Duration::from_secs(86_400);
 pub(super) struct StaleDeviceMails(BTreeMap<String, Vec<Timestamp>>);
 
 impl StaleDeviceMails {
-    pub(super) fn record(&mut self, partition: &str, at: Timestamp) {
+    pub(super) fn record(&mut self, customer: &str, at: Timestamp) {
         self.0.values_mut().for_each(|times| times.retain(|mailed| at.since(*mailed) < DAY));
         self.0.retain(|_, times| !times.is_empty());
-        self.0.entry(partition.to_owned()).or_default().push(at);
+        self.0.entry(customer.to_owned()).or_default().push(at);
     }
 
-    fn of(&self, partition: &str) -> &[Timestamp] {
-        self.0.get(partition).map_or(&[], Vec::as_slice)
+    fn of(&self, customer: &str) -> &[Timestamp] {
+        self.0.get(customer).map_or(&[], Vec::as_slice)
     }
 }
 
 impl Mail {
     /// When the last mail about a partition's lines was queued.
-    pub(crate) fn stale_devices_mailed_at(&self, partition: &str) -> Timestamp {
-        self.stale_device_mails.of(partition).last().copied().unwrap_or_default()
+    pub(crate) fn stale_devices_mailed_at(&self, customer: &str) -> Timestamp {
+        self.stale_device_mails.of(customer).last().copied().unwrap_or_default()
     }
 
     /// Who gets a mail about forgotten lines: the partition's users who chose any mails, or else
@@ -46,10 +46,10 @@ impl Mail {
         topic: &Topic,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let Topic::StaleDevices { partition, since } = topic else { return None };
-        let last = self.stale_devices_mailed_at(partition);
-        let today = self.stale_device_mails.of(partition).iter().filter(|mailed| now.since(**mailed) < DAY).count();
-        let is_known = partition == SYSTEM || accounts.has_partition(partition);
+        let Topic::StaleDevices { customer, since } = topic else { return None };
+        let last = self.stale_devices_mailed_at(customer);
+        let today = self.stale_device_mails.of(customer).iter().filter(|mailed| now.since(**mailed) < DAY).count();
+        let is_known = customer == SYSTEM || accounts.has_customer(customer);
         if !(self.is_notifying()
             && is_known
             && last <= *since
@@ -59,7 +59,7 @@ impl Mail {
             return None;
         }
         let own =
-            self.subscribers(accounts, partition, |choice| choice.each_attack || choice.daily_summary, now);
+            self.subscribers(accounts, customer, |choice| choice.each_attack || choice.daily_summary, now);
         own.or_else(|| self.administrators(accounts))
     }
 }

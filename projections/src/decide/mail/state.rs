@@ -183,7 +183,7 @@ impl Mail {
         {
             // A guest can crash at will, and too briefly for an alert.
             let is_crash = ended.outage.cause == log_format::event::OutageCause::Crash;
-            let customer = Some(ended.outage.subject.partition.as_str());
+            let customer = Some(ended.outage.subject.customer.as_str());
             self.alerts
                 .count_mail(customer.filter(|own| is_crash && *own != crate::decide::SYSTEM).into_iter(), at);
         } else if let Event::Chapter(_) = event {
@@ -197,11 +197,11 @@ impl Mail {
         } else if let Event::Account(event) = event
             && let AccountEvent::UserChanged(changed) = &**event
         {
-            self.subscribe(changed.user, &changed.after.partitions, at);
+            self.subscribe(changed.user, &changed.after.customers, at);
         } else if let Event::Account(event) = event
-            && let AccountEvent::PartitionRemoved(removed) = &**event
+            && let AccountEvent::CustomerRemoved(removed) = &**event
         {
-            self.subscriptions.forget(&removed.partition);
+            self.subscriptions.forget(&removed.customer);
         }
     }
 
@@ -215,7 +215,7 @@ impl Mail {
             MailEvent::NotificationsSet(set) => self.notifications.clone_from(&set.after),
             MailEvent::Chosen(chosen) => {
                 self.choices.insert(chosen.user.id, chosen.choice);
-                self.subscribe(chosen.user.id, &chosen.user.partitions, at);
+                self.subscribe(chosen.user.id, &chosen.user.customers, at);
             }
             MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
             MailEvent::Queued(queued) => {
@@ -271,10 +271,10 @@ impl Mail {
                 self.abuses.retain(|(mailed_at, ..)| at.since(*mailed_at) < DAY);
                 self.abuses.push((at, kind, system));
             }
-            Topic::PartitionAttack { .. } | Topic::PartitionSummary { .. } => {
+            Topic::CustomerAttack { .. } | Topic::CustomerSummary { .. } => {
                 self.subscriptions.record(topic, at)
             }
-            Topic::StaleDevices { ref partition, .. } => self.stale_device_mails.record(partition, at),
+            Topic::StaleDevices { ref customer, .. } => self.stale_device_mails.record(customer, at),
             Topic::Summary { day } => self.last_summary = day,
             Topic::TokenEnds { token, until, days, .. } => {
                 self.warned.retain(|_, (_, until)| at < *until);
@@ -287,7 +287,7 @@ impl Mail {
             | Topic::ReplicationFailed { .. }
             | Topic::ReplicationRecovered { .. }
             | Topic::Alerts { .. }
-            | Topic::PartitionAlerts { .. }
+            | Topic::CustomerAlerts { .. }
             | Topic::Incident { .. } => {}
         }
     }

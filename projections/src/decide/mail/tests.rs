@@ -287,7 +287,7 @@ fn an_address_that_has_never_signed_in_gets_five_mails_a_day() {
 }
 
 #[test]
-fn new_addresses_give_a_partition_no_more_mails() {
+fn new_addresses_give_a_customer_no_more_mails() {
     let (mut world, mut sent) = (World::new(), 0);
     for number in 0..50 {
         let user = world.customer("bank", number);
@@ -376,13 +376,13 @@ impl World {
     }
 
     /// Adds a user, and the partition if it is new.
-    fn customer(&mut self, partition: &str, number: u128) -> Person {
-        let partition = partition.to_owned();
-        if !self.model.accounts.has_partition(&partition) {
-            self.run(1, CommandBody::account(PartitionCreated { partition: partition.clone() }));
+    fn customer(&mut self, customer: &str, number: u128) -> Person {
+        let customer = customer.to_owned();
+        if !self.model.accounts.has_customer(&customer) {
+            self.run(1, CommandBody::account(CustomerCreated { customer: customer.clone() }));
         }
         let (email, role) = (format!("{number}@example.net"), "viewer".to_owned());
-        let profile = Profile { email, role, partitions: vec![partition], ..Profile::default() };
+        let profile = Profile { email, role, customers: vec![customer], ..Profile::default() };
         let person = profile.person(UserId::new(number.to_be_bytes()));
         self.run(
             1,

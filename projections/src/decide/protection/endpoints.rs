@@ -41,9 +41,11 @@ pub struct Endpoint {
     /// The entry that named it last.
     pub log_index: LogIndex,
     /// Its customer, written as the name of a partition. There need not be such a partition.
-    pub(crate) partition: String,
+    #[serde(rename = "partition")]
+    pub(crate) customer: String,
     /// Since when it has that customer.
-    pub(crate) partition_since: Timestamp,
+    #[serde(rename = "partition_since")]
+    pub(crate) customer_since: Timestamp,
 }
 
 impl Listed for Endpoint {
@@ -94,10 +96,10 @@ impl Endpoints {
             SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer: customer_label, by }) => {
                 let (name, customer_label, by) = (name.clone(), customer_label.clone(), by.clone());
                 let since = self.0.get(network, ANY_TIME).map_or(at, |held| held.since);
-                let partition = crate::decide::plain_name(&customer_label.visible());
-                let same = self.0.get(network, ANY_TIME).filter(|held| held.partition == partition);
-                let partition_since = same.map_or(at, |held| held.partition_since);
-                let endpoint = Endpoint { name, customer_label, by, since, log_index, partition, partition_since };
+                let customer = crate::decide::plain_name(&customer_label.visible());
+                let same = self.0.get(network, ANY_TIME).filter(|held| held.customer == customer);
+                let customer_since = same.map_or(at, |held| held.customer_since);
+                let endpoint = Endpoint { name, customer_label, by, since, log_index, customer, customer_since };
                 Arc::make_mut(&mut self.0).insert(*network, endpoint);
             }
             SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by: _ }) => {
@@ -164,8 +166,8 @@ impl<'de> Deserialize<'de> for Endpoints {
 
 impl Canonical for Endpoint {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { name, customer_label, by, since, log_index, partition: _, partition_since } = self;
-        partition_since.put(out);
+        let Self { name, customer_label, by, since, log_index, customer: _, customer_since } = self;
+        customer_since.put(out);
         name.put(out);
         customer_label.put(out);
         by.put(out);
@@ -277,10 +279,10 @@ mod tests {
             let (name, customer_label) = (text.clone(), text);
             let (by, since, log_index) = (Actor::System, Timestamp::ZERO, LogIndex::new(1));
             let address = IpAddr::V4((0x0a00_0000 + host).into());
-            let (partition, partition_since) = (String::new(), since);
+            let (customer, customer_since) = (String::new(), since);
             list.insert(
                 address.into(),
-                Endpoint { name, customer_label, by, since, log_index, partition, partition_since },
+                Endpoint { name, customer_label, by, since, log_index, customer, customer_since },
             );
         }
         let endpoints = Endpoints(Arc::new(list));

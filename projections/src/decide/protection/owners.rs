@@ -48,20 +48,20 @@ impl Systems {
 impl<'a> Owners<'a> {
     /// The customer's partition that has an address.
     pub fn of(self, address: IpAddr) -> Option<&'a str> {
-        self.since_when(address).map(|(partition, _)| partition)
+        self.since_when(address).map(|(customer, _)| customer)
     }
 
     /// The same, and since when it has it.
     pub(crate) fn since_when(self, address: IpAddr) -> Option<Owner<'a>> {
         match self.compute.holder_of_address(canonical(address)) {
-            Some(holder) => Some(holder).filter(|(partition, _)| *partition != SYSTEM),
+            Some(holder) => Some(holder).filter(|(customer, _)| *customer != SYSTEM),
             None => self.endpoints.of(address).and_then(|endpoint| self.of_endpoint(endpoint)),
         }
     }
 
     /// The systems of the partitions that are meant.
     pub fn systems(self, is_meant: impl Fn(&str) -> bool) -> Systems {
-        let own = self.all().filter(|(_, (partition, _))| is_meant(partition));
+        let own = self.all().filter(|(_, (customer, _))| is_meant(customer));
         Systems(own.map(|(range, (_, since))| (range, since)).collect())
     }
 
@@ -70,7 +70,7 @@ impl<'a> Owners<'a> {
         self.endpoints.only(|network, endpoint| {
             let is_single = network.prefix_len() == network.max_prefix_len();
             let holder = self.compute.holder_of_address(network.addr()).filter(|_| is_single);
-            holder.or_else(|| self.of_endpoint(endpoint)).is_some_and(|(partition, _)| is_meant(partition))
+            holder.or_else(|| self.of_endpoint(endpoint)).is_some_and(|(customer, _)| is_meant(customer))
         })
     }
 
@@ -78,7 +78,7 @@ impl<'a> Owners<'a> {
     pub(crate) fn all(self) -> impl Iterator<Item = (AddressRange, Owner<'a>)> {
         let named = self.endpoints.iter().map(|(network, endpoint)| (network, self.of_endpoint(endpoint)));
         let of_servers = self.compute.held_addresses().map(|(address, holder)| {
-            (IpNet::from(address), Some(holder).filter(|(partition, _)| *partition != SYSTEM))
+            (IpNet::from(address), Some(holder).filter(|(customer, _)| *customer != SYSTEM))
         });
         let mut networks = BTreeMap::from_iter(named);
         networks.extend(of_servers);
@@ -86,8 +86,8 @@ impl<'a> Owners<'a> {
     }
 
     fn of_endpoint(self, endpoint: &'a Endpoint) -> Option<Owner<'a>> {
-        let (partition, since) = (endpoint.partition.as_str(), endpoint.partition_since);
-        (partition != SYSTEM && self.accounts.has_partition(partition))
-            .then(|| (partition, since.max(self.accounts.partition_since(partition))))
+        let (customer, since) = (endpoint.customer.as_str(), endpoint.customer_since);
+        (customer != SYSTEM && self.accounts.has_customer(customer))
+            .then(|| (customer, since.max(self.accounts.customer_since(customer))))
     }
 }

@@ -13,7 +13,7 @@ const MAX_ENDED: usize = 256;
 /// Whether the partition that has the victim allows the source, so that its attack there is only
 /// recorded.
 pub(super) fn is_allowed_at(model: &Model, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-    model.compute.has_partition_lists()
+    model.compute.has_customer_lists()
         && model.owners().of(victim).is_some_and(|owner| model.compute.lists_of(owner).allows(source, now))
 }
 
@@ -26,11 +26,11 @@ pub(super) fn end_for_attack(
     observed_at: Timestamp,
 ) -> Option<Event> {
     let mut earlier = model.compute.unblocks_of(source).filter(|(_, unblock)| unblock.since < observed_at);
-    let partition = match victim {
+    let customer = match victim {
         Some(victim) => Some(earlier.find(|(own, _)| model.owners().of(victim) == Some(*own))?.0.to_owned()),
         None => earlier.next().map(|_| None)?,
     };
-    Some(UnblockEnded { source, partition }.into())
+    Some(UnblockEnded { source, customer }.into())
 }
 
 /// An unblock is about the blocks of its time: it ends with them, and when the provider blocks the
@@ -47,5 +47,5 @@ pub(in crate::decide) fn end_with_blocks(model: &Model, events: &mut Vec<Event>)
     });
     let unblocked = sources.filter(|source| model.compute.unblocks_of(*source).next().is_some());
     let ended = Vec::from_iter(unblocked.take(MAX_ENDED));
-    events.extend(ended.into_iter().map(|source| UnblockEnded { source, partition: None }.into()));
+    events.extend(ended.into_iter().map(|source| UnblockEnded { source, customer: None }.into()));
 }

@@ -61,7 +61,7 @@ fn systems_that_do_not_know(model: &Model, source: IpAddr, host: HostId, now: Ti
         model.known_sources.of(address, now).any(|pair| pair.system == source && pair.phones_until.is_some())
     };
     let others = compute.servers().filter(|server| server.place.host == host);
-    let others = others.filter(|server| server.profile.partition != attacker.profile.partition);
+    let others = others.filter(|server| server.profile.customer != attacker.profile.customer);
     let addresses = others.flat_map(|server| compute.sending_addresses(server));
     let reachable = addresses.filter(|address| address.is_ipv4() == source.is_ipv4());
     reachable.filter(|address| !systems.contains(address) && !is_client(*address)).collect()

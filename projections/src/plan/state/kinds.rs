@@ -60,17 +60,17 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::ApiTokenCreated
         | Kind::ApiTokensRevoked => BackupRule::History,
         // Customers. The fold of a removal keeps what they have at that point of the history.
-        Kind::PartitionCreated
-        | Kind::PartitionRemoved
-        | Kind::PartitionSuspended
-        | Kind::PartitionResumed
-        | Kind::PartitionKept
-        | Kind::PartitionUndeleted
-        | Kind::PartitionPurged
-        | Kind::PartitionListed
-        | Kind::PartitionDelisted
-        | Kind::PartitionCountriesSet
-        | Kind::PartitionTollsSet
+        Kind::CustomerCreated
+        | Kind::CustomerRemoved
+        | Kind::CustomerSuspended
+        | Kind::CustomerResumed
+        | Kind::CustomerKept
+        | Kind::CustomerUndeleted
+        | Kind::CustomerPurged
+        | Kind::CustomerListed
+        | Kind::CustomerDelisted
+        | Kind::CustomerCountriesSet
+        | Kind::CustomerTollsSet
         | Kind::HomeCountrySet
         | Kind::CertificateNamesGiven
         | Kind::QuotasSet
@@ -98,7 +98,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::FailoverSet => BackupRule::Present(failover_policies),
         Kind::DefaultsSet => BackupRule::Present(defaults),
         Kind::DefaultsFollowed => BackupRule::Present(following_jobs),
-        Kind::PartitionDescribed => BackupRule::Present(descriptions),
+        Kind::CustomerDescribed => BackupRule::Present(descriptions),
         Kind::ServerRemembered => BackupRule::Present(|views| views.compute.grants()),
         Kind::AcmeSet | Kind::CertificateChanged => {
             BackupRule::Present(|views| views.compute.certificate_choices().collect())
@@ -123,7 +123,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::AttackRolledUp => BackupRule::Not("attack data must not outlast its erasure"),
         Kind::AddressBlocked
         | Kind::AddressReleased
-        | Kind::PartitionUnblocked
+        | Kind::CustomerUnblocked
         | Kind::UnblockEnded
         | Kind::AlertSilenced
         | Kind::SlotsReset => BackupRule::Not("it ends by itself"),

@@ -11,7 +11,7 @@ pub(super) mod lists;
 mod newest;
 pub(super) mod notes;
 pub(super) mod order;
-pub(super) mod partition;
+pub(super) mod customer;
 mod published;
 pub(super) mod search;
 pub(super) mod sentence;

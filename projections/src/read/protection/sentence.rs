@@ -55,12 +55,12 @@ impl Explanation<'_> {
     /// The virtual server or the named telephone system that has the address.
     fn owner(&self) -> Option<String> {
         let server = self.server.map(|server| {
-            let [name, partition] =
-                [&server.profile.name, &server.profile.partition].map(|text| quoted(&Text::new(text.as_bytes())));
-            let customer = if server.profile.partition == SYSTEM {
+            let [name, customer] =
+                [&server.profile.name, &server.profile.customer].map(|text| quoted(&Text::new(text.as_bytes())));
+            let customer = if server.profile.customer == SYSTEM {
                 String::new()
             } else {
-                format!(" of the customer {partition}")
+                format!(" of the customer {customer}")
             };
             format!(" It is the address of this cluster's virtual server {name}{customer}.")
         });

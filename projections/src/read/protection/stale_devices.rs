@@ -20,7 +20,7 @@ const GATHERED_FOR: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StaleDevice<'a> {
     /// The partition that has the system, or `system`.
-    pub partition: &'a str,
+    pub customer: &'a str,
     /// The account, as `user@host`.
     pub account: &'a Text,
     /// The address of the equipment.
@@ -35,24 +35,24 @@ pub struct StaleDevice<'a> {
 
 impl ReadModels {
     /// The lines of the last day at a partition's systems, each with its last note, newest first.
-    pub fn stale_devices(&self, partition: &str, now: Timestamp) -> Vec<StaleDevice<'_>> {
+    pub fn stale_devices(&self, customer: &str, now: Timestamp) -> Vec<StaleDevice<'_>> {
         let mut seen = BTreeSet::new();
         let newest = self
             .stale_notes(now.before(DAY), now)
             .filter(|row| seen.insert((row.noted.victim, row.noted.account.as_bytes(), row.noted.source)));
-        newest.filter_map(|row| self.device_of(row)).filter(|line| line.partition == partition).collect()
+        newest.filter_map(|row| self.device_of(row)).filter(|line| line.customer == customer).collect()
     }
 
     /// The mails about forgotten lines that are due.
     pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
-        let since = |partition: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(partition));
+        let since = |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
         let lines = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
         let waiting = BTreeSet::from_iter(
-            lines.filter(|line| since(line.partition) <= line.at).map(|line| line.partition),
+            lines.filter(|line| since(line.customer) <= line.at).map(|line| line.customer),
         );
         let topics = waiting
             .into_iter()
-            .map(|name| Topic::StaleDevices { partition: name.to_owned(), since: since(name) });
+            .map(|name| Topic::StaleDevices { customer: name.to_owned(), since: since(name) });
         topics.filter(|topic| self.mail.addressees_of_stale_devices(&self.accounts, topic, now).is_some()).collect()
     }
 
@@ -80,10 +80,10 @@ impl ReadModels {
     /// `None` if the note is older than the system's present owner.
     fn device_of<'a>(&'a self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
         let (noted, at) = (&row.noted, row.at);
-        let (partition, since) = self.owners().since_when(noted.victim).unwrap_or((SYSTEM, Timestamp::ZERO));
+        let (customer, since) = self.owners().since_when(noted.victim).unwrap_or((SYSTEM, Timestamp::ZERO));
         let (account, user_agent) = (&noted.account, &noted.user_agent);
         let (source, system) = (noted.source, noted.victim);
-        (since <= at).then_some(StaleDevice { partition, account, source, system, user_agent, at })
+        (since <= at).then_some(StaleDevice { customer, account, source, system, user_agent, at })
     }
 }
 

@@ -85,7 +85,7 @@ impl Cluster {
 
     fn add_any_job(&mut self, prng: &mut Prng, name: String, destination: Destination) {
         let selections =
-            [Selection::All, Selection::Partition(SYSTEM.to_owned()), Selection::Listed(vec![self.pbx])];
+            [Selection::All, Selection::Customer(SYSTEM.to_owned()), Selection::Listed(vec![self.pbx])];
         let schedule = Schedule {
             name,
             destination,

@@ -13,13 +13,13 @@ const OUTSIDE: [u8; 4] = [192, 0, 2, 5];
 impl Cluster {
     /// Adds `hacked` and `own` of the partition alpha, and `victim`, `carrier` and `other` of bravo.
     fn with_customers(mut self) -> Self {
-        for (partition, names) in
+        for (customer, names) in
             [("alpha", &["hacked", "own"][..]), ("bravo", &["victim", "carrier", "other"])]
         {
-            self.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
+            self.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
             for name in names {
-                let (partition, memory_bytes) = (Some(partition.to_owned()), Some(64 << 20));
-                self.create(NewServer { partition, memory_bytes, host: Some(THIS), ..new(name) });
+                let (customer, memory_bytes) = (Some(customer.to_owned()), Some(64 << 20));
+                self.create(NewServer { customer, memory_bytes, host: Some(THIS), ..new(name) });
             }
         }
         self

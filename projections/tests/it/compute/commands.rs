@@ -5,7 +5,7 @@
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
-use projections::decide::{NetworkOffer, PartitionCommand, ServiceReport, TestCallCommand, UsageReport};
+use projections::decide::{NetworkOffer, CustomerCommand, ServiceReport, TestCallCommand, UsageReport};
 
 use super::*;
 
@@ -65,7 +65,7 @@ fn reports() -> Vec<Report> {
             skipped: 300,
             is_last: true,
             servers: vec![ServerUsage {
-                subject: Subject { id: SERVER, name: text("pbx"), partition: text("acme") },
+                subject: Subject { id: SERVER, name: text("pbx"), customer: text("acme") },
                 until: Timestamp::from_seconds(1),
                 usage: Usage { running_millis: 1, sent_bytes: 2, most_calls: Some(3), ..Usage::default() },
             }],
@@ -109,7 +109,7 @@ fn failed_test_call() -> Report {
 fn new_server() -> NewServer {
     NewServer {
         password: Some(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] }),
-        partition: Some(text("acme")),
+        customer: Some(text("acme")),
         host: Some(TWO),
         pool: Some(text("main")),
         engine: Some(EngineKind::Qemu),
@@ -193,7 +193,7 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
 fn commands_about_guests() -> Vec<ComputeCommand> {
     let setup =
         SealedSetup { sealed: Sealed { key: SecretId::new([6; 16]), bytes: vec![7; 3] }, has_ssh_key: true };
-    let (offer, name_servers) = (ImageOffer::Partitions(vec![text("acme")]), vec![[10, 1, 0, 53].into()]);
+    let (offer, name_servers) = (ImageOffer::Customers(vec![text("acme")]), vec![[10, 1, 0, 53].into()]);
     let services = NetworkServices { name_servers: name_servers.clone(), has_nat: true };
     let (name, exclusion, pool) = (text("pbx"), BackupExclusion::Next, Some(text("main")));
     let change = NetworkChange { has_decoys: None, name_servers: Some(name_servers), has_nat: Some(false) };
@@ -260,7 +260,7 @@ fn commands_about_failovers() -> Vec<ComputeCommand> {
 fn foreign_spec() -> ServerSpec {
     ServerSpec {
         name: text("pbx"),
-        partition: text(SYSTEM),
+        customer: text(SYSTEM),
         engine: EngineKind::Lxc,
         origin: text("debian"),
         memory_bytes: 1 << 30,
@@ -279,7 +279,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
     let new = Box::new(IncomingServer {
         spec: spec.clone(),
         name: Some(text("a")),
-        partition: None,
+        customer: None,
         card: Some(NicRequest::default()),
         is_on: true,
     });
@@ -294,7 +294,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         key: sealed(),
         secret_hash: [7; 32],
         host: TWO,
-        partition: None,
+        customer: None,
         policy: policy.clone(),
     };
     let import =
@@ -304,7 +304,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         name: None,
         card: None,
         with_trunks: false,
-        partition: Some(text("acme")),
+        customer: Some(text("acme")),
     };
     vec![
         RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
@@ -364,27 +364,27 @@ fn remote_reports() -> Vec<RemoteReport> {
 }
 
 /// The variants inside [`ComputeCommand::Partition`], in their order.
-fn partition_commands() -> Vec<ComputeCommand> {
+fn customer_commands() -> Vec<ComputeCommand> {
     let (list, networks) = (AddressList::Deny, vec!["192.0.2.0/24".parse().unwrap()]);
     let commands = [
-        PartitionCommand::Unblock(vec![[192, 0, 2, 1].into()]),
-        PartitionCommand::List { list, networks: networks.clone(), seconds: Some(60), note: Text::new(b"a") },
-        PartitionCommand::Delist(list, networks),
-        PartitionCommand::SetCountries(GeoProtection {
+        CustomerCommand::Unblock(vec![[192, 0, 2, 1].into()]),
+        CustomerCommand::List { list, networks: networks.clone(), seconds: Some(60), note: Text::new(b"a") },
+        CustomerCommand::Delist(list, networks),
+        CustomerCommand::SetCountries(GeoProtection {
             is_on: true,
             policy: GeoPolicy::Deny,
             countries: Default::default(),
         }),
-        PartitionCommand::Suspend(text("unpaid")),
-        PartitionCommand::Resume,
-        PartitionCommand::Remove,
-        PartitionCommand::TakeServer(SERVER),
-        PartitionCommand::OfferNetwork(text("lan")),
-        PartitionCommand::SetLimits(vec![ServerOption::Io(5)]),
-        PartitionCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
-        PartitionCommand::Equip(true),
+        CustomerCommand::Suspend(text("unpaid")),
+        CustomerCommand::Resume,
+        CustomerCommand::Remove,
+        CustomerCommand::TakeServer(SERVER),
+        CustomerCommand::OfferNetwork(text("lan")),
+        CustomerCommand::SetLimits(vec![ServerOption::Io(5)]),
+        CustomerCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
+        CustomerCommand::Equip(true),
     ];
-    commands.map(|command| ComputeCommand::Partition(text("acme"), command)).into()
+    commands.map(|command| ComputeCommand::Customer(text("acme"), command)).into()
 }
 
 /// A command for each form between hosts, in the order of the forms.
@@ -397,7 +397,7 @@ fn commands() -> Vec<ComputeCommand> {
         vec![
             ComputeCommand::Remote(remote_commands().remove(0)),
             ComputeCommand::RemoteReport(remote_reports().remove(0)),
-            partition_commands().remove(0),
+            customer_commands().remove(0),
             ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
             ComputeCommand::MoveLive(SERVER, HostId::new(2)),
             ComputeCommand::Clone(NewClone {
@@ -527,7 +527,7 @@ fn no_command_changes_its_bytes() {
             [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![SERVER])]
                 .map(ComputeCommand::Batch),
         )
-        .chain(partition_commands().into_iter().skip(1))
+        .chain(customer_commands().into_iter().skip(1))
         .map(line)
         .collect();
     let missing: Vec<_> = lines.iter().filter(|line| !golden.contains(&line.as_str())).collect();

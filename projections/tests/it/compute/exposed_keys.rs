@@ -18,8 +18,8 @@ fn certified(engine: EngineKind) -> (Cluster, ServerId) {
     let mut capabilities = capabilities();
     capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
     cluster.report(ONE, Report::Capabilities(Some(capabilities), 20));
-    for partition in ["alpha", "bravo"] {
-        cluster.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
+    for customer in ["alpha", "bravo"] {
+        cluster.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
     }
     let source = Source::Image("/srv/pbx.ova".to_owned());
     let server = cluster.create(match engine {
@@ -72,8 +72,8 @@ fn days_to_order(cluster: &Cluster) -> u64 {
     (next.since(cluster.world.now).as_secs() + DAY / 2) / DAY
 }
 
-fn give(cluster: &mut Cluster, server: ServerId, partition: &str) {
-    cluster.grant(ComputeCommand::Partition(partition.to_owned(), PartitionCommand::TakeServer(server)));
+fn give(cluster: &mut Cluster, server: ServerId, customer: &str) {
+    cluster.grant(ComputeCommand::Customer(customer.to_owned(), CustomerCommand::TakeServer(server)));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use engine_protocol::{EngineRequest, RunConfig};
 use super::*;
 
 fn add(name: &str, source: &str) -> ComputeCommand {
-    let (name, source, offer) = (name.to_owned(), source.to_owned(), ImageOffer::Partitions(Vec::new()));
+    let (name, source, offer) = (name.to_owned(), source.to_owned(), ImageOffer::Customers(Vec::new()));
     ComputeCommand::AddImage(NewImage { name, source, host: ONE, pool: None, offer })
 }
 

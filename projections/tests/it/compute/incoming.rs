@@ -10,7 +10,7 @@ fn incoming_server(cluster: &Cluster, address: &str) -> IncomingServer {
     spec.nics[0].mac = mac(7);
     spec.nics[0].addresses =
         vec![NicAddress { network: "voice".to_owned(), address: address.parse().unwrap() }];
-    IncomingServer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true }
+    IncomingServer { spec, name: None, customer: None, card: Some(NicRequest::default()), is_on: true }
 }
 
 fn import(new: IncomingServer) -> ComputeCommand {

@@ -10,15 +10,15 @@ use super::*;
 /// A cluster with the customers `acme` and `bravo`, and acme's server `a` on the shared network.
 fn with_customers() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
-    ["acme", "bravo"].into_iter().for_each(|name| cluster.add_partition(name));
+    ["acme", "bravo"].into_iter().for_each(|name| cluster.add_customer(name));
     let server = cluster.create(new_in("acme", "a"));
     (cluster, server)
 }
 
-fn own_network(name: &str, range: &str, partition: &str) -> ComputeCommand {
+fn own_network(name: &str, range: &str, customer: &str) -> ComputeCommand {
     ComputeCommand::add_plain_network(ServerNetwork {
         bridge: format!("br-{name}"),
-        ..network(name, range, partition)
+        ..network(name, range, customer)
     })
 }
 
@@ -262,7 +262,7 @@ fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
     let (mut cluster, _) = with_customers();
     cluster.replicate();
     let (name, privileges) = ("copier".to_owned(), vec![Privilege::ReplicationEdit.name().to_owned()]);
-    let role = Role { name, partition: SYSTEM.to_owned(), privileges, needs_second_factor: false };
+    let role = Role { name, customer: SYSTEM.to_owned(), privileges, needs_second_factor: false };
     cluster.order(CommandBody::account(RoleDefined { role, before: None }));
     cluster.act_as("copier", &[SYSTEM]);
     let all = Schedule { name: "mine".to_owned(), ..geo(1) };
@@ -272,7 +272,7 @@ fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
         cluster.refuse(command, "forbidden", "of other customers");
     }
     cluster.grant(ComputeCommand::add_schedule(Schedule {
-        selection: Selection::Partition(SYSTEM.to_owned()),
+        selection: Selection::Customer(SYSTEM.to_owned()),
         ..all
     }));
 }

@@ -57,7 +57,7 @@ fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_n
     let spec = cluster.server("pbx").profile.clone();
     let old_mac = cluster.nic("pbx").mac;
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let new = IncomingServer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true };
+    let new = IncomingServer { spec, name: None, customer: None, card: Some(NicRequest::default()), is_on: true };
     let import = |original| {
         let import = NewImport { new: new.clone(), host: None, pool: None, original, with_trunks: false };
         ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))

@@ -9,7 +9,7 @@ fn quota(resource: Resource, amount: u64) -> ComputeCommand {
 /// A cluster with the partition `acme` and its server `a`.
 fn with_customer() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     let server = cluster.create(new_in("acme", "a"));
     (cluster, server)
 }
@@ -44,7 +44,7 @@ fn a_server_grows_up_to_the_quota_and_may_shrink_beyond_it() {
 }
 
 #[test]
-fn a_partition_has_quotas_before_any_is_set() {
+fn a_customer_has_quotas_before_any_is_set() {
     let (mut cluster, server) = with_customer();
     cluster.refuse(set_memory(server, 16 << 40), "quota_exceeded", "memory is 256 GiB");
     cluster.grant(set_memory(cluster.pbx, 16 << 40));
@@ -79,7 +79,7 @@ fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
     assert_eq!(disk(&cluster, "clone"), Some(10 << 30));
 
     let pbx = cluster.pbx;
-    cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::TakeServer(pbx)));
+    cluster.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::TakeServer(pbx)));
     cluster.delete_pbx();
     cluster.complete(ComputeCommand::Undelete(pbx, None));
     assert_eq!(disk(&cluster, "pbx"), None, "an existing server gets no limit");
@@ -96,13 +96,13 @@ fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
     cluster.act_as("partition-admin", &["acme"]);
     assert!(cluster.ask(quota(Resource::Users, 2)).is_err());
 
-    let (email, role, partitions) =
+    let (email, role, customers) =
         ("b@example.net".to_owned(), "viewer".to_owned(), vec!["acme".to_owned()]);
-    let profile = Profile { email, role, partitions, ..Profile::default() };
+    let profile = Profile { email, role, customers, ..Profile::default() };
     let user = UserCreated { user: UserId::new([0xf0; 16]), profile, password: None, link: None };
     let role = Role {
         name: "own".to_owned(),
-        partition: "acme".to_owned(),
+        customer: "acme".to_owned(),
         privileges: Vec::new(),
         needs_second_factor: false,
     };
@@ -112,11 +112,11 @@ fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
 }
 
 #[test]
-fn a_new_partition_does_not_inherit_the_quotas_of_a_removed_one() {
+fn a_new_customer_does_not_inherit_the_quotas_of_a_removed_one() {
     let mut cluster = Cluster::new();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     cluster.grant(quota(Resource::Servers, 0));
-    cluster.order(CommandBody::account(PartitionRemoved { partition: "acme".to_owned() }));
-    cluster.add_partition("acme");
+    cluster.order(CommandBody::account(CustomerRemoved { customer: "acme".to_owned() }));
+    cluster.add_customer("acme");
     assert_eq!(cluster.state().quota("acme", Resource::Servers), Some(default_quota(Resource::Servers)));
 }

@@ -48,11 +48,11 @@ impl Cluster {
     }
 
     pub(super) fn hand_over_with_a_name(&mut self) {
-        for partition in ["alpha", "bravo"] {
-            self.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
+        for customer in ["alpha", "bravo"] {
+            self.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
         }
         let give =
-            |to: &str, server| ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(server));
+            |to: &str, server| ComputeCommand::Customer(to.to_owned(), CustomerCommand::TakeServer(server));
         self.grant(give("alpha", self.pbx));
         self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames(
             "alpha".to_owned(),
@@ -77,11 +77,11 @@ fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() 
 #[test]
 fn only_a_restore_for_another_customer_goes_without_the_keys() {
     let (mut cluster, point) = Cluster::reachable();
-    cluster.order(CommandBody::account(PartitionCreated { partition: "alpha".to_owned() }));
-    for (name, partition) in [("same", None), ("other", Some("alpha".to_owned()))] {
-        let expected = partition.is_some();
+    cluster.order(CommandBody::account(CustomerCreated { customer: "alpha".to_owned() }));
+    for (name, customer) in [("same", None), ("other", Some("alpha".to_owned()))] {
+        let expected = customer.is_some();
         let new =
-            NewRestore { point, name: Some(name.to_owned()), card: None, with_trunks: false, partition };
+            NewRestore { point, name: Some(name.to_owned()), card: None, with_trunks: false, customer };
         cluster.ask_remote(RemoteCommand::RestoreInto(new)).unwrap();
         let host = cluster.server(name).place.host;
         let withholds = cluster.actions(host).into_iter().find_map(|action| {
@@ -120,7 +120,7 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
         let (spec, card) = (manifest.spec(), Some(NicRequest::default()));
-        let new = IncomingServer { spec, name: Some("new".to_owned()), partition: None, card, is_on: true };
+        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, card, is_on: true };
         let import = Box::new(NewImport { new, host: None, pool: None, original: None, with_trunks: false });
         let command = if is_vouched {
             RemoteCommand::KeepSettings(Trusted::Import(import))
@@ -141,7 +141,7 @@ fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise(
     assert_eq!(lost(&site, &policy), BOTH);
     site.certify().grant(add_public(None));
     assert_eq!(lost(&site, &policy), "");
-    let of_customer = SourcePolicy { partition: "acme".to_owned(), ..policy.clone() };
+    let of_customer = SourcePolicy { customer: "acme".to_owned(), ..policy.clone() };
     assert_eq!(lost(&site, &of_customer), "udp 5060 at 203.0.113.0");
 }
 

@@ -92,21 +92,21 @@ impl Prng {
     }
 }
 
-fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> PartitionCommand {
+fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> CustomerCommand {
     let removal = state.kept_customers().rfind(|kept| kept.name == name).map(|kept| kept.removed_at);
     match (prng.below(12), removal) {
-        (0..=2, Some(at)) => PartitionCommand::Undelete(at, None),
-        (3, Some(at)) => PartitionCommand::Purge(Some(at)),
-        (0 | 4, _) => PartitionCommand::Remove,
-        (1 | 5, _) => PartitionCommand::Suspend("toll fraud".to_owned()),
-        (2 | 6, _) => PartitionCommand::Resume,
-        (7, _) => PartitionCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))]),
-        (8, _) => PartitionCommand::Delist(AddressList::Deny, vec![prng.network()]),
-        (9, _) => PartitionCommand::Describe(DescriptionChange {
+        (0..=2, Some(at)) => CustomerCommand::Undelete(at, None),
+        (3, Some(at)) => CustomerCommand::Purge(Some(at)),
+        (0 | 4, _) => CustomerCommand::Remove,
+        (1 | 5, _) => CustomerCommand::Suspend("toll fraud".to_owned()),
+        (2 | 6, _) => CustomerCommand::Resume,
+        (7, _) => CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))]),
+        (8, _) => CustomerCommand::Delist(AddressList::Deny, vec![prng.network()]),
+        (9, _) => CustomerCommand::Describe(DescriptionChange {
             note: Some(format!("note {}", prng.small())),
             ..DescriptionChange::default()
         }),
-        _ => PartitionCommand::List {
+        _ => CustomerCommand::List {
             list: AddressList::Deny,
             networks: vec![prng.network()],
             seconds: Some(900 * DAY),
@@ -120,7 +120,7 @@ fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> Comput
     let job = format!("job{number}");
     let selection = prng.pick(&[
         Selection::All,
-        Selection::Partition(customer.clone()),
+        Selection::Customer(customer.clone()),
         Selection::Listed(vec![cluster.pbx]),
     ]);
     let schedule = Schedule { name: job.clone(), selection, is_enabled: number != 1, ..geo(2) };
@@ -152,18 +152,18 @@ fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> Comput
             ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..super::defaults::all_off() })
         }
         11 => ComputeCommand::KeepCalls(RetentionChange {
-            partition: Some(customer),
+            customer: Some(customer),
             message_days: Some(number.into()),
             ..RetentionChange::default()
         }),
-        12 => ComputeCommand::SetTolls(PartitionTollsSet {
-            partition: customer,
+        12 => ComputeCommand::SetTolls(CustomerTollsSet {
+            customer,
             mode: Some(RuleMode::Enforce),
             always_call: AlwaysCalled(Vec::new()),
         }),
         _ => ComputeCommand::OfferNetwork(NetworkOffer(
             "lan".to_owned(),
-            ImageOffer::Partitions(vec![customer]),
+            ImageOffer::Customers(vec![customer]),
         )),
     }
 }
@@ -174,12 +174,12 @@ fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
     let profile = Profile {
         email: format!("user{number}@example.net"),
         role: "partition-admin".to_owned(),
-        partitions: vec![customer.clone()],
+        customers: vec![customer.clone()],
         ..Profile::default()
     };
     let user = UserId::new([number; 16]);
     match prng.below(24) {
-        0 | 1 => CommandBody::account(PartitionCreated { partition: customer }),
+        0 | 1 => CommandBody::account(CustomerCreated { customer }),
         2 => CommandBody::account(UserCreated { user, profile, password: None, link: None }),
         3 => CommandBody::account(UserRemoved { user: profile.person(user) }),
         4 => list(prng.pick(&[AddressList::Allow, AddressList::Deny]), prng.network(), None, b"office"),
@@ -187,7 +187,7 @@ fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
         6 => CommandBody::account(AuditRetentionSet { days: Some(1_000 + u32::from(number)), before: None }),
         7..=14 => {
             let command = about_customer(prng, cluster.state(), &customer);
-            CommandBody::compute(ComputeCommand::Partition(customer, command))
+            CommandBody::compute(ComputeCommand::Customer(customer, command))
         }
         _ => CommandBody::compute(about_hosting(prng, cluster, customer)),
     }
@@ -386,7 +386,7 @@ fn the_comparison_notices_each_kind_that_is_left_out() {
     // Servers are not compared, and the cluster's own jobs follow the defaults by their names.
     noticed.extend([Kind::ServerRemembered, Kind::DefaultsFollowed]);
     assert_eq!(&seen - &noticed, BTreeSet::new());
-    for kind in [Kind::FailoverSet, Kind::UsageRecorded, Kind::PartitionUndeleted, Kind::RecordCarried] {
+    for kind in [Kind::FailoverSet, Kind::UsageRecorded, Kind::CustomerUndeleted, Kind::RecordCarried] {
         assert!(noticed.contains(&kind), "no cluster has {kind:?}");
     }
 }
@@ -435,20 +435,20 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
 fn a_customer_reads_his_old_records_and_none_of_an_earlier_one_of_his_name() {
     let mut lost = Cluster::new();
     let add_customer_who_denies = |cluster: &mut Cluster| {
-        cluster.add_partition("acme");
+        cluster.add_customer("acme");
         cluster.act_as("partition-admin", &["acme"]);
         let networks = vec!["203.0.113.1/32".parse().unwrap()];
-        let deny = PartitionCommand::List {
+        let deny = CustomerCommand::List {
             list: AddressList::Deny,
             networks,
             seconds: None,
             note: Text::default(),
         };
-        cluster.grant(ComputeCommand::Partition("acme".to_owned(), deny));
+        cluster.grant(ComputeCommand::Customer("acme".to_owned(), deny));
         cluster.credential = None;
     };
     add_customer_who_denies(&mut lost);
-    lost.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Remove));
+    lost.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::Remove));
     lost.settle_all_work();
     add_customer_who_denies(&mut lost);
     let his_records = |cluster: &Cluster| {

@@ -27,8 +27,8 @@ impl Cluster {
         self.world.submit(join).map(|_| HostId::new(4))
     }
 
-    pub(super) fn ask_about_acme(&mut self, command: PartitionCommand) {
-        self.grant(ComputeCommand::Partition("acme".to_owned(), command));
+    pub(super) fn ask_about_acme(&mut self, command: CustomerCommand) {
+        self.grant(ComputeCommand::Customer("acme".to_owned(), command));
         while let Some(job) = self.start_due().first() {
             self.work_on(job.id, None);
         }
@@ -71,14 +71,14 @@ fn kept_data_goes_after_seven_days_however_short_room_is() {
 #[test]
 fn a_customer_with_too_many_deleted_servers_loses_none_and_deletes_no_further_one() {
     let mut cluster = Cluster::new();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     for _ in 0..64 {
         let server = cluster.create(new_in("acme", "a"));
         cluster.complete(ComputeCommand::Delete(server));
     }
     let server = cluster.create(new_in("acme", "a"));
     cluster.refuse(ComputeCommand::Delete(server), "list_full", "--purge");
-    cluster.ask_about_acme(PartitionCommand::Remove);
+    cluster.ask_about_acme(CustomerCommand::Remove);
     assert_eq!(cluster.deleted().len(), 65);
 }
 
@@ -98,20 +98,20 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
 #[test]
 fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
     let mut cluster = Cluster::new();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     let server = cluster.create(new_in("acme", "a"));
-    cluster.ask_about_acme(PartitionCommand::Remove);
+    cluster.ask_about_acme(CustomerCommand::Remove);
     let removed_at = cluster.state().kept_customers().next().unwrap().removed_at;
 
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     cluster.act_as("partition-admin", &["acme"]);
     cluster.refuse(ComputeCommand::Undelete(server, None), "not_found", "deleted server");
     cluster.credential = None;
-    let undelete = |name: Option<&str>| PartitionCommand::Undelete(removed_at, name.map(str::to_owned));
-    cluster.refuse(ComputeCommand::Partition("acme".to_owned(), undelete(None)), "already_exists", "--as");
+    let undelete = |name: Option<&str>| CustomerCommand::Undelete(removed_at, name.map(str::to_owned));
+    cluster.refuse(ComputeCommand::Customer("acme".to_owned(), undelete(None)), "already_exists", "--as");
     cluster.ask_about_acme(undelete(Some("former")));
     let back = cluster.server("a");
-    assert_eq!((back.id, back.profile.partition.as_str(), back.is_on), (server, "former", true));
+    assert_eq!((back.id, back.profile.customer.as_str(), back.is_on), (server, "former", true));
     assert_eq!(cluster.state().kept_customers().count(), 0);
 }
 

@@ -230,18 +230,18 @@ fn a_server_from_an_image_needs_a_root_password_of_its_own() {
 }
 
 impl Cluster {
-    pub(super) fn add_partition(&mut self, name: &str) {
-        self.order(CommandBody::account(PartitionCreated { partition: name.to_owned() }));
+    pub(super) fn add_customer(&mut self, name: &str) {
+        self.order(CommandBody::account(CustomerCreated { customer: name.to_owned() }));
     }
 
     /// From now on a new user with this role asks, by a token.
-    pub(super) fn act_as(&mut self, role: &str, partitions: &[&str]) {
+    pub(super) fn act_as(&mut self, role: &str, customers: &[&str]) {
         let number = u8::try_from(self.world.log.len()).unwrap();
         let (user, token) =
             (UserId::new([number; 16]), ApiTokenId::parse(&format!("Token{number:03}")).unwrap());
-        let partitions = partitions.iter().map(ToString::to_string).collect();
+        let customers = customers.iter().map(ToString::to_string).collect();
         let (email, role) = (format!("u{number}@example.net"), role.to_owned());
-        let profile = Profile { email, role, partitions, ..Profile::default() };
+        let profile = Profile { email, role, customers, ..Profile::default() };
         let person = profile.person(user);
         self.order(CommandBody::account(UserCreated { user, profile, password: None, link: None }));
         let (name, narrowing) = ("test".to_owned(), TokenRestrictions::default());
@@ -333,17 +333,17 @@ fn each_command_needs_its_privilege() {
 }
 
 #[test]
-fn a_partition_sees_and_names_only_its_own() {
+fn a_customer_sees_and_names_only_its_own() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     let own_network = ServerNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
     cluster.grant(ComputeCommand::add_plain_network(own_network));
     cluster.act_as("partition-admin", &["acme"]);
     let own = cluster.create(new("own"));
     assert_eq!(
-        (cluster.server("own").profile.partition.as_str(), cluster.nic("own").addresses[0].network.as_str()),
+        (cluster.server("own").profile.customer.as_str(), cluster.nic("own").addresses[0].network.as_str()),
         ("acme", "acme")
     );
     let restore = ComputeCommand::Restore {
@@ -369,12 +369,12 @@ fn a_partition_sees_and_names_only_its_own() {
     }
     cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another customer");
     cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
-    let elsewhere = NewServer { partition: Some(SYSTEM.to_owned()), ..new("a") };
+    let elsewhere = NewServer { customer: Some(SYSTEM.to_owned()), ..new("a") };
     cluster.refuse(create(elsewhere), "invalid_value", "not one of your customers");
 }
 
 #[test]
-fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() {
+fn a_restored_server_gets_its_former_card_but_no_network_of_another_customer() {
     let mut cluster = Cluster::new();
     let nic = cluster.nic("pbx");
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
@@ -390,7 +390,7 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() 
     cluster.complete(restore.clone());
     assert_eq!((cluster.nic("pbx"), cluster.server("pbx").place.host), (nic, THREE));
     cluster.complete(ComputeCommand::Delete(cluster.server("pbx").id));
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     cluster.grant(ComputeCommand::RemoveNetwork("lan".to_owned()));
     cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", "acme")));
     cluster.complete(restore);
@@ -443,7 +443,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     ] {
         cluster.grant(command);
         let record = cluster.record().unwrap();
-        assert_eq!((record.action, record.partitions), (asked, vec![SYSTEM.to_owned()]));
+        assert_eq!((record.action, record.customers), (asked, vec![SYSTEM.to_owned()]));
         assert!(record.actor.email.is_some() && record.targets.iter().any(|target| target.name == "pbx"));
         if asked == "vps.move" {
             cluster.work_until(Some(Step::Start));

@@ -22,7 +22,7 @@ impl Cluster {
             key: sealed(),
             secret_hash: [7; 32],
             host: ONE,
-            partition: None,
+            customer: None,
             policy,
         };
         cluster.ask_remote(RemoteCommand::Invite(new)).unwrap();

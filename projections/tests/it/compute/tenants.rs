@@ -12,7 +12,7 @@ const GIB: u64 = 1 << 30;
 /// A cluster with the partition `acme`, and its server `a` with a disk of 1 GiB and no network.
 fn with_customer(quota_gib: u64) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     cluster
         .grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Disk, Some(quota_gib * GIB))]));
     cluster.complete(ComputeCommand::Create(new_in("acme", "a"), vec![ServerOption::Disk(GIB)], None));
@@ -33,7 +33,7 @@ fn import_of(spec: &ServerSpec, name: &str, original: ServerId) -> Box<NewImport
     let new = IncomingServer {
         spec: spec.clone(),
         name: Some(name.to_owned()),
-        partition: None,
+        customer: None,
         card: None,
         is_on: false,
     };
@@ -50,7 +50,7 @@ fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
     let (spec, stranger) = (loose_spec(&cluster), ServerId::new([9; 16]));
     let outcome = |cluster: &Cluster, name| {
         let made = &cluster.server(name).profile;
-        format!("{} {}", made.partition, dropped_settings(&spec, made).join(","))
+        format!("{} {}", made.customer, dropped_settings(&spec, made).join(","))
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(import_of(&spec, "b", stranger))));
     assert_eq!(outcome(&cluster, "b"), "system address_filter,processes,priority,protection");
@@ -78,17 +78,17 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
     ];
     cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints(main_pool(ONE), copies)));
     let owners =
-        [7, 8].map(|id| cluster.state().points_of(ServerId::new([id; 16]))[0].profile.partition.clone());
+        [7, 8].map(|id| cluster.state().points_of(ServerId::new([id; 16]))[0].profile.customer.clone());
     assert_eq!(owners, [SYSTEM, "acme"]);
 
     let restore = |name: &str| {
-        let (name, partition) = (Some(name.to_owned()), Some("acme".to_owned()));
-        NewRestore { point: RecoveryPointId::new([7; 16]), name, card: None, with_trunks: false, partition }
+        let (name, customer) = (Some(name.to_owned()), Some("acme".to_owned()));
+        NewRestore { point: RecoveryPointId::new([7; 16]), name, card: None, with_trunks: false, customer }
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::RestoreInto(restore("b"))));
     cluster.complete(ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(restore("c")))));
     let dropped = ["b", "c"].map(|name| dropped_settings(&spec, &cluster.server(name).profile).len());
-    assert_eq!((dropped, cluster.server("b").profile.partition.as_str()), ([4, 0], "acme"));
+    assert_eq!((dropped, cluster.server("b").profile.customer.as_str()), ([4, 0], "acme"));
 }
 
 #[test]
@@ -158,9 +158,9 @@ fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
     };
     assert_eq!(limits(&cluster, "b"), [Some(10), None, None]);
 
-    let set = ComputeCommand::Partition(
+    let set = ComputeCommand::Customer(
         "acme".to_owned(),
-        PartitionCommand::SetLimits(vec![ServerOption::Bandwidth(0), ServerOption::Io(5)]),
+        CustomerCommand::SetLimits(vec![ServerOption::Bandwidth(0), ServerOption::Io(5)]),
     );
     assert!(cluster.ask(set.clone()).is_err());
     let customer = cluster.credential.take();
@@ -190,9 +190,9 @@ fn a_suspension_unplugs_and_waits_no_longer_than_the_provider_has_allowed() {
     let unplugged = |cluster: &Cluster| {
         isolation(cluster.state(), cluster.server("a").place.host, ClusterPorts::default()).unplugged
     };
-    cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Suspend(String::new())));
+    cluster.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::Suspend(String::new())));
     assert_eq!((unplugged(&cluster), cluster.server("a").stop_grace), (vec![a], 90));
-    cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Resume));
+    cluster.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::Resume));
     assert_eq!(unplugged(&cluster), []);
 }
 
@@ -241,8 +241,8 @@ fn a_later_customer_of_the_same_name_pays_for_no_server_of_the_former() {
     let (mut cluster, a) = with_customer(9);
     let former = cluster.server("a").subject();
     cluster.complete(ComputeCommand::Delete(a));
-    cluster.order(CommandBody::account(PartitionRemoved { partition: "acme".to_owned() }));
-    cluster.add_partition("acme");
+    cluster.order(CommandBody::account(CustomerRemoved { customer: "acme".to_owned() }));
+    cluster.add_customer("acme");
     cluster.create(new_in("acme", "a"));
     let payer =
         |subject: &Subject| cluster.state().usage().customer_of(subject).map(|own| (own.id, own.is_removed));

@@ -45,9 +45,9 @@ fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation(
     let home = |cluster: &Cluster| {
         cluster.state().home(cluster.server("pbx")).map(|(country, source)| (country.to_string(), source))
     };
-    let set = |partition: Option<&str>, code| {
-        let partition = partition.map(str::to_owned);
-        ComputeCommand::SetHome(HomeCountrySet { partition, country: Country::read(code) })
+    let set = |customer: Option<&str>, code| {
+        let customer = customer.map(str::to_owned);
+        ComputeCommand::SetHome(HomeCountrySet { customer, country: Country::read(code) })
     };
     assert_eq!((home(&cluster), gap(&cluster)), (None, Some(TollGap::NoHome)));
     cluster.grant(set(None, "AT"));
@@ -86,8 +86,8 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
 #[test]
 fn observe_stops_no_burst() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::SetTolls(PartitionTollsSet {
-        partition: "system".to_owned(),
+    cluster.grant(ComputeCommand::SetTolls(CustomerTollsSet {
+        customer: "system".to_owned(),
         mode: Some(RuleMode::Observe),
         ..Default::default()
     }));
@@ -100,10 +100,10 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     let (id, host) = (cluster.server("pbx").id, cluster.server("pbx").place.host);
     let home = |cluster: &mut Cluster| cluster.ask(set_option(id, ServerOption::HomeOnly(true)));
     assert!(home(&mut cluster).unwrap_err().to_string().contains("--home-country"));
-    let (partition, always_call) = ("system".to_owned(), AlwaysCalled(Vec::from_iter(Country::read("FR"))));
+    let (customer, always_call) = ("system".to_owned(), AlwaysCalled(Vec::from_iter(Country::read("FR"))));
     let choose = |mode| {
-        ComputeCommand::SetTolls(PartitionTollsSet {
-            partition: partition.clone(),
+        ComputeCommand::SetTolls(CustomerTollsSet {
+            customer: customer.clone(),
             mode,
             always_call: always_call.clone(),
         })
@@ -134,10 +134,10 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
 #[test]
 fn under_enforce_a_customer_can_restrict_his_server_and_not_open_it() {
     let mut cluster = Cluster::new();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     let (id, mode) = (cluster.create(new_in("acme", "a")), Some(RuleMode::Enforce));
-    cluster.grant(ComputeCommand::SetTolls(PartitionTollsSet {
-        partition: "acme".to_owned(),
+    cluster.grant(ComputeCommand::SetTolls(CustomerTollsSet {
+        customer: "acme".to_owned(),
         mode,
         ..Default::default()
     }));

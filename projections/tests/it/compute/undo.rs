@@ -19,37 +19,37 @@ impl Cluster {
     fn with_acme() -> (Self, ServerId) {
         let mut cluster = Self::new();
         cluster.world.write(
-            CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: None }.into(),
+            CallRecordsSet { customer: None, retention: CallRetention::USUAL, size_bytes: None }.into(),
         );
-        cluster.add_partition("acme");
+        cluster.add_customer("acme");
         let server = cluster.create(new_in("acme", "a"));
         (cluster, server)
     }
 
     fn remove_acme(&mut self) -> Timestamp {
         self.world.pass(60);
-        self.ask_about_acme(PartitionCommand::Remove);
+        self.ask_about_acme(CustomerCommand::Remove);
         self.world.pass(60);
         self.state().kept_customers().next_back().unwrap().removed_at
     }
 
     fn bring_back(&mut self, removed_at: Timestamp, name: &str) {
-        self.ask_about_acme(PartitionCommand::Undelete(removed_at, Some(name.to_owned())));
+        self.ask_about_acme(CustomerCommand::Undelete(removed_at, Some(name.to_owned())));
     }
 
     fn hand_over(&mut self, server: ServerId, to: &str) {
         self.world.pass(60);
-        self.grant(ComputeCommand::Partition(to.to_owned(), PartitionCommand::TakeServer(server)));
+        self.grant(ComputeCommand::Customer(to.to_owned(), CustomerCommand::TakeServer(server)));
     }
 
-    fn folder(&self, server: ServerId, partition: &str) -> Option<String> {
-        self.state().call_folder(server, partition).map(str::to_owned)
+    fn folder(&self, server: ServerId, customer: &str) -> Option<String> {
+        self.state().call_folder(server, customer).map(str::to_owned)
     }
 }
 
 fn terms() -> Vec<Row> {
     let retention = CallRetention { message_days: 0, summary_days: 0 };
-    let offer = ImageOffer::Partitions(vec![acme()]);
+    let offer = ImageOffer::Customers(vec![acme()]);
     let image = Image {
         id: ImageId::new([3; 16]),
         name: "gold".to_owned(),
@@ -59,8 +59,8 @@ fn terms() -> Vec<Row> {
     };
     vec![
         (
-            PartitionSuspended {
-                partition: acme(),
+            CustomerSuspended {
+                customer: acme(),
                 reason: "fraud".to_owned(),
                 running: vec![],
                 is_removed: false,
@@ -71,12 +71,12 @@ fn terms() -> Vec<Row> {
             },
         ),
         (
-            QuotasSet { partition: acme(), quotas: vec![(Resource::Servers, Some(3))] }.into(),
+            QuotasSet { customer: acme(), quotas: vec![(Resource::Servers, Some(3))] }.into(),
             |cluster, name| format!("{:?}", cluster.state().own_quota(name, Resource::Servers)),
         ),
         (
             LimitsImposed {
-                partition: acme(),
+                customer: acme(),
                 server: None,
                 limits: vec![ServerOption::Bandwidth(9)],
                 grace_seconds: None,
@@ -85,27 +85,27 @@ fn terms() -> Vec<Row> {
             |cluster, name| format!("{:?}", cluster.state().limits_of(name)),
         ),
         (
-            PartitionDescribed { partition: acme(), display_name: "Acme".to_owned(), ..Default::default() }
+            CustomerDescribed { customer: acme(), display_name: "Acme".to_owned(), ..Default::default() }
                 .into(),
             |cluster, name| {
                 format!("{:?}", cluster.state().description_of(name).map(|described| &described.display_name))
             },
         ),
-        (CallRecordsSet { partition: Some(acme()), retention, size_bytes: None }.into(), |cluster, name| {
+        (CallRecordsSet { customer: Some(acme()), retention, size_bytes: None }.into(), |cluster, name| {
             format!("{:?}", cluster.state().call_retention(Some(name)))
         }),
         (
-            CertificateNamesGiven { partition: acme(), names: vec!["*.acme.example".to_owned()] }.into(),
+            CertificateNamesGiven { customer: acme(), names: vec!["*.acme.example".to_owned()] }.into(),
             |cluster, name| cluster.state().certificate_names(name).concat(),
         ),
         (ImageDefined { image }.into(), |cluster, name| {
             cluster.state().images().any(|added| added.is_offered_to(name)).to_string()
         }),
         (
-            NetworkOffered { name: "lan".to_owned(), partition: Some(acme()), is_offered: true }.into(),
+            NetworkOffered { name: "lan".to_owned(), customer: Some(acme()), is_offered: true }.into(),
             |cluster, name| {
                 let offer = cluster.state().offer_of(cluster.state().networks().next().unwrap());
-                (offer == ImageOffer::Partitions(vec![name.to_owned()])).to_string()
+                (offer == ImageOffer::Customers(vec![name.to_owned()])).to_string()
             },
         ),
     ]
@@ -119,10 +119,10 @@ fn protection(subject: Subject) -> Vec<Row> {
     let note = Text::new(b"office");
     vec![
         (
-            PartitionTollsSet { partition: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
+            CustomerTollsSet { customer: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
             |cluster, name| cluster.state().customer_tolls(name).is_some().to_string(),
         ),
-        (HomeCountrySet { partition: Some(acme()), country: Country::read("DE") }.into(), |cluster, name| {
+        (HomeCountrySet { customer: Some(acme()), country: Country::read("DE") }.into(), |cluster, name| {
             format!("{:?}", cluster.state().home_of(Some(name)))
         }),
         (DiallingLearned { subject: subject.clone(), dialling }.into(), |cluster, _| {
@@ -152,8 +152,8 @@ fn protection(subject: Subject) -> Vec<Row> {
             format!("{:?}", cluster.state().sip_port(cluster.server("a").id))
         }),
         (
-            PartitionListed {
-                partition: acme(),
+            CustomerListed {
+                customer: acme(),
                 list: AddressList::Allow,
                 network: OFFICE.into(),
                 until: None,
@@ -164,7 +164,7 @@ fn protection(subject: Subject) -> Vec<Row> {
                 format!("{:?}", cluster.state().lists_of(name).entry_for(OFFICE, cluster.world.now))
             },
         ),
-        (PartitionCountriesSet { partition: acme(), geo }.into(), |cluster, name| {
+        (CustomerCountriesSet { customer: acme(), geo }.into(), |cluster, name| {
             format!("{:?}", cluster.state().lists_of(name).geo)
         }),
     ]
@@ -187,7 +187,7 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     }
     let set = read_all(&cluster, "acme");
     let removed_at = cluster.remove_acme();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     cluster.create(new_in("acme", "a"));
     assert_eq!(read_all(&cluster, "acme"), unset);
     cluster.complete(ComputeCommand::Purge(cluster.server("a").id));
@@ -203,7 +203,7 @@ fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
         |source, seconds| CommandBody::BlockAddress { source, seconds: Some(seconds), note: Text::default() };
     cluster.order(block(OFFICE, 36_000));
     cluster.order(block(attacker, 36_000));
-    cluster.ask_about_acme(PartitionCommand::Unblock(vec![OFFICE, attacker]));
+    cluster.ask_about_acme(CustomerCommand::Unblock(vec![OFFICE, attacker]));
     let removed_at = cluster.remove_acme();
     cluster.order(block(attacker, 72_000));
     cluster.bring_back(removed_at, "former");
@@ -215,13 +215,13 @@ fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
 fn a_suspended_customer_returns_suspended_and_resuming_starts_what_ran() {
     for reason in ["", "toll fraud"] {
         let (mut cluster, _) = Cluster::with_acme();
-        cluster.ask_about_acme(PartitionCommand::Suspend(reason.to_owned()));
+        cluster.ask_about_acme(CustomerCommand::Suspend(reason.to_owned()));
         let removed_at = cluster.remove_acme();
         cluster.bring_back(removed_at, "acme");
         let suspension = cluster.world.views.accounts.suspension("acme").unwrap();
         assert_eq!(suspension.reason, reason);
         assert!(!suspension.is_removed && !cluster.server("a").is_on);
-        cluster.ask_about_acme(PartitionCommand::Resume);
+        cluster.ask_about_acme(CustomerCommand::Resume);
         assert!(cluster.server("a").is_on);
     }
 }
@@ -236,12 +236,12 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         let id = cluster.state().usage().customer_named("acme").unwrap().id;
         let usage = Usage { cpu_micros: 7, ..Usage::default() };
         let row = ServerUsage { subject: cluster.server("a").subject(), until: then, usage };
-        cluster.ask_about_acme(PartitionCommand::Suspend(String::new()));
+        cluster.ask_about_acme(CustomerCommand::Suspend(String::new()));
         let removed_at = cluster.remove_acme();
         let stopped = cluster.state().downtime(month, ("acme", server), cluster.world.now).stopped;
         assert!(cluster.state().retention_in_folder(server, "acme").is_some());
         if has_namesake {
-            cluster.add_partition("acme");
+            cluster.add_customer("acme");
             assert_eq!(cluster.folder(server, "acme"), None);
         }
         cluster.bring_back(removed_at, name);
@@ -249,8 +249,8 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         let state = cluster.state();
         let views = &cluster.world.views;
         assert_eq!(cluster.folder(server, name), Some(acme()));
-        assert!(views.owners().systems(|partition| partition == name).had(address, then));
-        let is_backdated = views.accounts.partition_since("acme") <= then && name == "acme";
+        assert!(views.owners().systems(|customer| customer == name).had(address, then));
+        let is_backdated = views.accounts.customer_since("acme") <= then && name == "acme";
         assert!(is_backdated || state.returned_as("acme", then) == Some(name));
         assert_eq!(state.returned_as("acme", cluster.world.now), None);
         assert!(state.outages().all().any(|record| record.outage.subject.id == server));
@@ -258,7 +258,7 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         assert_eq!(state.downtime(month, (name, server), cluster.world.now).stopped, stopped);
         let bill = state.usage().month_with(month, [row].into_iter());
         let payer = state.usage().customer_of(&bill[0].subject).unwrap();
-        assert_eq!((bill[0].subject.partition.as_str(), payer.id, payer.is_removed), (name, id, false));
+        assert_eq!((bill[0].subject.customer.as_str(), payer.id, payer.is_removed), (name, id, false));
     }
 }
 
@@ -269,20 +269,20 @@ fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
     let address = cluster.nic("a").addresses[0].address;
     cluster.complete(ComputeCommand::Delete(server));
     let other = ServerId::new([9; 16]);
-    let profile = ServerSpec { partition: SYSTEM.to_owned(), ..profile };
+    let profile = ServerSpec { customer: SYSTEM.to_owned(), ..profile };
     cluster.world.write(ServerAdded { server: other, profile, place: main_pool(ONE), is_on: false }.into());
     let meanwhile = cluster.world.now;
     cluster.world.pass(60);
     cluster.complete(ComputeCommand::Purge(other));
     cluster.complete(ComputeCommand::Undelete(server, None));
     assert_eq!(cluster.nic("a").addresses[0].address, address);
-    assert!(!cluster.world.views.owners().systems(|partition| partition == "acme").had(address, meanwhile));
+    assert!(!cluster.world.views.owners().systems(|customer| customer == "acme").had(address, meanwhile));
 }
 
 #[test]
 fn after_a_handover_the_calls_stay_with_the_former_owner() {
     let (mut cluster, server) = Cluster::with_acme();
-    cluster.add_partition("bank");
+    cluster.add_customer("bank");
     cluster.hand_over(server, "bank");
     let of_bank = cluster.folder(server, "bank").unwrap();
     assert_ne!(of_bank, "acme");
@@ -290,7 +290,7 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
 
     let read = || ComputeCommand::ReadCalls(vec![RecordedSystem::Server(server)], false);
     cluster.act_as("partition-admin", &["acme"]);
-    let noted = CallsRead { system: "a".to_owned(), partition: acme(), has_messages: false };
+    let noted = CallsRead { system: "a".to_owned(), customer: acme(), has_messages: false };
     let mut events = cluster.grant(read());
     events.retain(|event| event.kind() == Kind::CallsRead);
     assert_eq!(events, [noted.into()]);
@@ -308,10 +308,10 @@ fn a_later_customer_of_the_same_name_gets_no_calls_with_the_same_server() {
     let (mut cluster, server) = Cluster::with_acme();
     cluster.hand_over(server, SYSTEM);
     let removed_at = cluster.remove_acme();
-    cluster.add_partition("acme");
+    cluster.add_customer("acme");
     cluster.hand_over(server, "acme");
     assert_ne!(cluster.folder(server, "acme"), Some(acme()));
     assert!(cluster.state().retention_in_folder(server, "acme").is_some());
-    cluster.ask_about_acme(PartitionCommand::Purge(Some(removed_at)));
+    cluster.ask_about_acme(CustomerCommand::Purge(Some(removed_at)));
     assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
 }

@@ -19,7 +19,7 @@ fn reading(seconds: u64) -> [Reading; 1] {
         received_bytes: Some(seconds * 100),
         sent_bytes: Some(seconds),
     };
-    let subject = Subject { id: ServerId::new([1; 16]), name: "pbx".to_owned(), partition: "acme".to_owned() };
+    let subject = Subject { id: ServerId::new([1; 16]), name: "pbx".to_owned(), customer: "acme".to_owned() };
     let phones = u32::try_from(seconds % 7).ok();
     [Reading { subject, counters, memory_limit_bytes: 4 << 20, backup_bytes: 0, phones, calls: None }]
 }

@@ -63,7 +63,7 @@ impl Host {
         let created_here = is_new.then_some(self.wire.now);
         let server = TrackedServer {
             id: ServerId::new([id; 16]),
-            partition: "acme".to_owned(),
+            customer: "acme".to_owned(),
             addresses: SYSTEM.to_vec(),
             created_here,
         };

@@ -2,7 +2,7 @@
 //! row of a new command, and a test for a step that draws it.
 
 use projections::decide::{
-    BatchCommand, ComputeCommand as Asked, PartitionCommand, RemoteCommand, RoutingCommand,
+    BatchCommand, ComputeCommand as Asked, CustomerCommand, RemoteCommand, RoutingCommand,
 };
 
 const DRAWN: Option<&str> = None;
@@ -49,7 +49,7 @@ commands! {
     "Update": Asked::Batch(BatchCommand::Update(..)) => DRAWN;
     "Batch": Asked::Batch(_) => DRAWN;
     "Certificate": Asked::Certificate(_) => DRAWN;
-    "Describe": Asked::Partition(_, PartitionCommand::Describe(_)) => NO_SERVER;
+    "Describe": Asked::Customer(_, CustomerCommand::Describe(_)) => NO_SERVER;
     "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
     "SetTolls": Asked::SetTolls(_) => NO_SERVER;
     "SetHome": Asked::SetHome(_) => NO_SERVER;
@@ -119,17 +119,17 @@ commands! {
     "TakeOver": Asked::Remote(RemoteCommand::TakeOver(..)) => DRAWN;
     "FailBack": Asked::Remote(RemoteCommand::FailBack(_)) => DRAWN;
     "FailBackTo": Asked::Remote(RemoteCommand::FailBackTo(..)) => DRAWN;
-    "Suspend": Asked::Partition(_, PartitionCommand::Suspend(_)) => DRAWN;
-    "Resume": Asked::Partition(_, PartitionCommand::Resume) => DRAWN;
-    "RemovePartition": Asked::Partition(_, PartitionCommand::Remove) => DRAWN;
-    "PurgePartition": Asked::Partition(_, PartitionCommand::Purge(_)) => DRAWN;
-    "UndeletePartition": Asked::Partition(_, PartitionCommand::Undelete(..)) => DRAWN;
-    "TakeServer": Asked::Partition(_, PartitionCommand::TakeServer(_)) => DRAWN;
-    "OfferNetworkTo": Asked::Partition(_, PartitionCommand::OfferNetwork(_)) => ONLY_REFUSES;
-    "Equip": Asked::Partition(_, PartitionCommand::Equip(_)) => Some("it has the rules of OfferNetworkTo and Change");
-    "SetLimits": Asked::Partition(_, PartitionCommand::SetLimits(_)) => ONLY_LIMITS;
-    "Unblock": Asked::Partition(_, PartitionCommand::Unblock(_)) => NO_SERVER;
-    "List": Asked::Partition(_, PartitionCommand::List { .. }) => NO_SERVER;
-    "Delist": Asked::Partition(_, PartitionCommand::Delist(..)) => NO_SERVER;
-    "SetCountries": Asked::Partition(_, PartitionCommand::SetCountries(_)) => NO_SERVER;
+    "Suspend": Asked::Customer(_, CustomerCommand::Suspend(_)) => DRAWN;
+    "Resume": Asked::Customer(_, CustomerCommand::Resume) => DRAWN;
+    "RemovePartition": Asked::Customer(_, CustomerCommand::Remove) => DRAWN;
+    "PurgePartition": Asked::Customer(_, CustomerCommand::Purge(_)) => DRAWN;
+    "UndeletePartition": Asked::Customer(_, CustomerCommand::Undelete(..)) => DRAWN;
+    "TakeServer": Asked::Customer(_, CustomerCommand::TakeServer(_)) => DRAWN;
+    "OfferNetworkTo": Asked::Customer(_, CustomerCommand::OfferNetwork(_)) => ONLY_REFUSES;
+    "Equip": Asked::Customer(_, CustomerCommand::Equip(_)) => Some("it has the rules of OfferNetworkTo and Change");
+    "SetLimits": Asked::Customer(_, CustomerCommand::SetLimits(_)) => ONLY_LIMITS;
+    "Unblock": Asked::Customer(_, CustomerCommand::Unblock(_)) => NO_SERVER;
+    "List": Asked::Customer(_, CustomerCommand::List { .. }) => NO_SERVER;
+    "Delist": Asked::Customer(_, CustomerCommand::Delist(..)) => NO_SERVER;
+    "SetCountries": Asked::Customer(_, CustomerCommand::SetCountries(_)) => NO_SERVER;
 }

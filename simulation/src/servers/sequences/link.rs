@@ -58,7 +58,7 @@ impl World {
         let (name, secret_hash, pin) = (SOURCE.to_owned(), [1; 32], [2; 32]);
         let (host, policy) = (SITE_HOST, SourceChange::default());
         let invitation =
-            NewInvitation { name, id: PAIRING, key: secret(), secret_hash, host, partition: None, policy };
+            NewInvitation { name, id: PAIRING, key: secret(), secret_hash, host, customer: None, policy };
         let pairing = Pairing { id: PAIRING, key: secret(), pin, address: "site:7100".to_owned() };
         let map = RemoteCommand::MapNetwork(SOURCE.to_owned(), "lan".to_owned(), Some("lan".to_owned()));
         if self

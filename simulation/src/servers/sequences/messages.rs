@@ -103,16 +103,16 @@ pub(super) fn restore(
     card: Option<NicRequest>,
     with_trunks: bool,
 ) -> (ComputeCommand, String) {
-    let new = NewRestore { point: point.id, name: Some(name), card, with_trunks, partition: None };
-    let partition = &point.profile.partition;
+    let new = NewRestore { point: point.id, name: Some(name), card, with_trunks, customer: None };
+    let customer = &point.profile.customer;
     match point.id.get().first().map(|byte| byte % 3) {
         Some(0) => (
             ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
             " --keep-settings".to_owned(),
         ),
         Some(1) => {
-            let new = NewRestore { partition: Some(partition.clone()), ..new };
-            (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --customer {partition}"))
+            let new = NewRestore { customer: Some(customer.clone()), ..new };
+            (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --customer {customer}"))
         }
         _ => (
             ComputeCommand::Restore { point: new.point, name: new.name, card: new.card, with_trunks },

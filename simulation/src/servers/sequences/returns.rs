@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{Forward, HostRenumbered, HostRole, PoolChange, PoolRef, PortRange, Protocol};
 use log_format::ids::{HostId, JoinTokenId};
-use projections::decide::{CommandBody, ComputeCommand, CustomerStage, PartitionCommand, RoutingCommand};
+use projections::decide::{CommandBody, ComputeCommand, CustomerStage, CustomerCommand, RoutingCommand};
 
 use super::cluster::Power;
 use super::steps::Choice;
@@ -167,9 +167,9 @@ impl World {
         let removed_at = customer.removed_at;
         drop(removed);
         if choice.chance(200) {
-            return self.ask_about_customer(&name, "purge", PartitionCommand::Purge(Some(removed_at)));
+            return self.ask_about_customer(&name, "purge", CustomerCommand::Purge(Some(removed_at)));
         }
-        self.ask_about_customer(&name, "undelete", PartitionCommand::Undelete(removed_at, None))?;
+        self.ask_about_customer(&name, "undelete", CustomerCommand::Undelete(removed_at, None))?;
         self.note_suspension(&name, customer.suspension.is_some());
         Some(())
     }

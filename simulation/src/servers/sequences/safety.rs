@@ -42,7 +42,7 @@ impl World {
         let customer = *choice.prng.pick(&CUSTOMERS)?;
         let usual = users::schedule(&format!("{customer}-copies"), Destination::AnyHost(2));
         let job =
-            Schedule { selection: Selection::Partition(customer.to_owned()), is_enabled: true, ..usual };
+            Schedule { selection: Selection::Customer(customer.to_owned()), is_enabled: true, ..usual };
         let followed = DefaultsFollowed { schedule: job.name.clone(), is_following: true };
         let line = format!("{} follows the defaults", job.name);
         self.ask(Side::Source, &line, ComputeCommand::add_schedule(job)).ok()?;

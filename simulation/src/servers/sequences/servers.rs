@@ -8,7 +8,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{
-    BatchCommand, ComputeCommand, IdleWork, NewImage, NewServer, IncomingServer, NicRequest, PartitionCommand, SYSTEM,
+    BatchCommand, ComputeCommand, IdleWork, NewImage, NewServer, IncomingServer, NicRequest, CustomerCommand, SYSTEM,
     ServerChange,
 };
 use projections::plan::manifests::Manifests;
@@ -73,18 +73,18 @@ impl World {
 
     fn create_from(&mut self, new: NewServer, choice: &mut Choice) -> Option<()> {
         let (host, card) = (choice.host(self, |host| self.source.follows(host))?, card(choice));
-        let (name, partition) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
+        let (name, customer) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
         let shared = PoolRef { host, pool: SHARED.to_owned() };
         let pool = (self.source.state().is_shared(&shared) && choice.chance(750)).then_some(shared.pool);
         let host = Some(host).filter(|_| !choice.chance(250));
         let address = card.address.map(|address| format!(" --address {address}")).unwrap_or_default();
         let line = format!(
-            "server add {name} --host {} --customer {partition}{address}{}{}",
+            "server add {name} --host {} --customer {customer}{address}{}{}",
             host.map_or("auto".to_owned(), |host| format!("h{host}")),
             option("engine qemu", new.engine.is_some()),
             option("pool shared", pool.is_some())
         );
-        let new = NewServer { host, pool, partition: Some(partition.to_owned()), card, ..new };
+        let new = NewServer { host, pool, customer: Some(customer.to_owned()), card, ..new };
         let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
         let server = self.add(Side::Source, (&name, &line), command(new, Vec::new(), None))?;
         self.give_own_trunk(server);
@@ -153,7 +153,7 @@ impl World {
         let (name, with_trunks, spec) = (self.free_name(side, choice)?, choice.chance(100), manifest.spec());
         let card = Some(NicRequest::default());
         let new =
-            IncomingServer { spec: spec.clone(), name: Some(name.clone()), partition: None, card, is_on: true };
+            IncomingServer { spec: spec.clone(), name: Some(name.clone()), customer: None, card, is_on: true };
         let line =
             format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;
@@ -481,19 +481,19 @@ impl World {
         &mut self,
         name: &str,
         line: &str,
-        command: PartitionCommand,
+        command: CustomerCommand,
     ) -> Option<()> {
         self.ask(
             Side::Source,
             &format!("customer {line} {name}"),
-            ComputeCommand::Partition(name.to_owned(), command),
+            ComputeCommand::Customer(name.to_owned(), command),
         )
         .ok()
     }
 
     pub(super) fn suspend(&mut self, choice: &mut Choice) -> Option<()> {
         let name = *choice.prng.pick(&CUSTOMERS)?;
-        self.ask_about_customer(name, "suspend", PartitionCommand::Suspend("unpaid".to_owned()))?;
+        self.ask_about_customer(name, "suspend", CustomerCommand::Suspend("unpaid".to_owned()))?;
         self.note_suspension(name, true);
         Some(())
     }
@@ -502,19 +502,19 @@ impl World {
         let accounts = self.source.model.accounts();
         let name = choice
             .among(CUSTOMERS.into_iter().filter(|name| accounts.suspension(name).is_some()), |name| *name)?;
-        self.ask_about_customer(name, "resume", PartitionCommand::Resume)?;
+        self.ask_about_customer(name, "resume", CustomerCommand::Resume)?;
         self.note_suspension(name, false);
         Some(())
     }
 
     pub(super) fn remove_customer(&mut self, choice: &mut Choice) -> Option<()> {
         let name = *choice.prng.pick(&CUSTOMERS)?;
-        if !self.source.model.accounts().has_partition(name) {
+        if !self.source.model.accounts().has_customer(name) {
             self.add_customer(name);
             self.note_suspension(name, false);
             return Some(());
         }
-        self.ask_about_customer(name, "remove", PartitionCommand::Remove)?;
+        self.ask_about_customer(name, "remove", CustomerCommand::Remove)?;
         self.note_removal_of_customer(name);
         Some(())
     }
@@ -525,7 +525,7 @@ impl World {
         self.ask_about_customer(
             name,
             &format!("take {} into", server.profile.name),
-            PartitionCommand::TakeServer(server.id),
+            CustomerCommand::TakeServer(server.id),
         )?;
         if was_suspended || self.is_suspended((Side::Source, server.id)) {
             self.note_other_customer(server.id);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::Manifest;
-use log_format::event::{PartitionCreated, RecoveryPoint};
+use log_format::event::{CustomerCreated, RecoveryPoint};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, Compute, ComputeCommand, Server};
 
@@ -87,7 +87,7 @@ impl World {
     }
 
     pub(super) fn add_customer(&mut self, name: &str) {
-        let body = CommandBody::account(PartitionCreated { partition: name.to_owned() });
+        let body = CommandBody::account(CustomerCreated { customer: name.to_owned() });
         drop(self.submit(Side::Source, &format!("customer add {name}"), body));
     }
 

@@ -87,7 +87,7 @@ impl Kernel {
         let steps: Vec<Edit> =
             self.countries.steps.drain(..MAX_RANGES.min(self.countries.steps.len())).collect();
         if steps.is_empty() {
-            return self.step_partition_countries();
+            return self.step_customer_countries();
         }
         let table_ref = inspect::table_ref(&self.layout);
         match super::transaction::settle(&mut self.netlink, table_ref, &steps) {
@@ -107,7 +107,7 @@ impl Kernel {
             }
         }
         match self.countries.steps.len() {
-            0 => self.step_partition_countries(),
+            0 => self.step_customer_countries(),
             left => Ok(left),
         }
     }

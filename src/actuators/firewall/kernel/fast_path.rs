@@ -40,7 +40,7 @@ impl Kernel {
             let address = address(set.family, range.first);
             match (*want, *outcome) {
                 (_, Outcome::Full) => {}
-                _ if reason == Reason::Soft && self.partitions.passing.hold(address) => {}
+                _ if reason == Reason::Soft && self.customers.passing.hold(address) => {}
                 (Want::Gone, _) => self.fast_path.release(address, reason),
                 (Want::Added { timeout } | Want::Put { timeout }, _) => {
                     self.fast_path.hold(Hold { address, reason, scope, lasts: timeout });
@@ -76,7 +76,7 @@ impl Kernel {
             },
         );
         // The program does not know destinations, so nftables decides on what a partition lets through.
-        let passing = &self.partitions.passing;
+        let passing = &self.customers.passing;
         self.fast_path
             .converge(holds.filter(|hold| hold.reason != Reason::Soft || !passing.hold(hold.address)));
         self.fast_path.attach(&self.coverage.fast);

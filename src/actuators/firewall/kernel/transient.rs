@@ -24,7 +24,7 @@ impl Kernel {
             let held = inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
             awake.extend((!held.map_err(reading)?.is_empty()).then_some(list));
         }
-        awake.extend(self.has_partition_chains().map_err(reading)?.then_some(List::PartlyBlocked));
+        awake.extend(self.has_customer_chains().map_err(reading)?.then_some(List::PartlyBlocked));
         self.layout = self.layout.clone().with_awake(awake);
         Ok(())
     }
@@ -52,8 +52,8 @@ impl Kernel {
         let probe = is_probed.then_some(List::Probe);
         let flooded = (!desired.flooded.is_empty()).then_some(List::Flooded);
         let pairs = (!desired.pairs.is_empty()).then_some(List::Pairs);
-        let partitions = (!desired.partitions.is_empty()).then_some(List::PartlyBlocked);
-        self.keep_awake([probe, flooded, pairs, partitions].into_iter().flatten().collect())
+        let customers = (!desired.customers.is_empty()).then_some(List::PartlyBlocked);
+        self.keep_awake([probe, flooded, pairs, customers].into_iter().flatten().collect())
     }
 
     fn keep_awake(&mut self, awake: BTreeSet<List>) -> Result<(), FirewallError> {

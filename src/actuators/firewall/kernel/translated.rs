@@ -50,7 +50,7 @@ impl Kernel {
         let blocks = sets.into_iter().flat_map(|set| self.mirror.singles(set));
         let live = blocks.filter(|(_, until)| now < *until);
         let sources = Vec::from_iter(live.map(|(single, _)| address(Family::V4, single.at)));
-        if sources.is_empty() || sources.iter().any(|source| self.partitions.passing.hold(*source)) {
+        if sources.is_empty() || sources.iter().any(|source| self.customers.passing.hold(*source)) {
             return Vec::new();
         }
         self.coverage.inner.clone()

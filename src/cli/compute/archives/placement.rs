@@ -45,7 +45,7 @@ pub(super) fn refusals(
             "the server {name} exists; add --update for a further pass, or choose another name"
         ));
     }
-    if let Some(customer) = &arguments.partition
+    if let Some(customer) = &arguments.customer
         && exists(host, &resource_path("partitions", customer))? == Some(false)
     {
         causes.push(format!("there is no customer '{customer}'; `palisade customer list` shows them"));

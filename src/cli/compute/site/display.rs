@@ -104,7 +104,7 @@ pub(super) fn print_site(site: &Site) {
         ("address", text_or_empty(site.address.as_ref())),
         ("jobs", plain(&site.jobs.join(","))),
         ("host", text_or_empty(site.host.as_ref().map(|host| &host.name))),
-        ("customer", text_or_empty(site.partition.as_ref())),
+        ("customer", text_or_empty(site.customer.as_ref())),
         ("used", format_use(site.used_bytes, site.quota_bytes)),
         ("keeps", format_keeps(site)),
         ("networks", plain(&mapped.collect::<Vec<_>>().join(", "))),

@@ -60,7 +60,7 @@ fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
         cluster: ClusterId::new([7; 16]),
         label: None,
         answers_sip: false,
-        partition: "default".to_owned(),
+        customer: "default".to_owned(),
         engine: host.definition(1).engine,
         origin: "busybox".to_owned(),
         memory_bytes: 64 << 20,

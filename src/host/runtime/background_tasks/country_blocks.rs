@@ -21,7 +21,7 @@ pub(crate) struct CountryBlocks {
     firewall_handle: FirewallHandle,
     known: GeoInputs,
     /// The countries that partitions name, and the database from which their networks are.
-    of_partitions: (Named, Option<FileDigest>),
+    of_customers: (Named, Option<FileDigest>),
     /// When to count again, by the monotonic clock.
     next_count: Duration,
 }
@@ -49,7 +49,7 @@ impl CountryBlocks {
             lookup: Arc::new(Lookup { geo, host }),
             firewall_handle,
             known,
-            of_partitions: Default::default(),
+            of_customers: Default::default(),
             next_count: Duration::ZERO,
         }
     }
@@ -71,17 +71,17 @@ impl BackgroundTask for CountryBlocks {
                 return BackgroundTaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
         }
-        let named = self.lookup.named_by_partitions();
+        let named = self.lookup.named_by_customers();
         let database = inputs.database.filter(|_| !named.is_empty());
         let wanted = (named, database);
-        if wanted != self.of_partitions {
+        if wanted != self.of_customers {
             let (lookup, firewall_handle, named) = (Arc::clone(&self.lookup), self.firewall_handle.clone(), wanted.0.clone());
             let moved =
-                tokio::task::spawn_blocking(move || firewall_handle.partition_countries(lookup.networks_of(named)));
+                tokio::task::spawn_blocking(move || firewall_handle.customer_countries(lookup.networks_of(named)));
             if moved.await.is_err() {
                 return BackgroundTaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
-            self.of_partitions = wanted;
+            self.of_customers = wanted;
         }
         self.known = inputs;
         if self.next_count <= now {
@@ -106,9 +106,9 @@ impl Lookup {
     }
 
     /// A partition that allows countries drops all others that are known.
-    fn named_by_partitions(&self) -> Named {
+    fn named_by_customers(&self) -> Named {
         let views = self.host.views();
-        let chosen = views.compute.partition_lists().map(|(_, lists)| &lists.geo).filter(|geo| geo.is_on);
+        let chosen = views.compute.customer_lists().map(|(_, lists)| &lists.geo).filter(|geo| geo.is_on);
         chosen.flat_map(actuators::firewall::sets_of_countries).collect()
     }
 

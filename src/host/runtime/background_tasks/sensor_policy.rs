@@ -39,7 +39,7 @@ pub(crate) struct SensorPolicy {
     pub(crate) network_hints: NetworkHints,
     pub(crate) servers: SensorServers,
     /// What partitions let through, with the state's revision and the period from which that is.
-    pub(crate) passes: (sensors::partitions::PartitionPasses, (u64, u64)),
+    pub(crate) passes: (sensors::customers::CustomerPasses, (u64, u64)),
     /// Where this machine is, and when that is read again.
     pub(crate) local_networks: (LocalNetworks, Duration),
     /// The MAC addresses of its guests, and when they are read again.
@@ -86,13 +86,13 @@ impl BackgroundTask for SensorPolicy {
             let now = self.host.clocks.now();
             let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_INTERVAL.as_secs());
             if self.passes.1 != age {
-                let rules = projections::plan::partitions::rules(views.owners(), &views.known_sources, now.wall);
+                let rules = projections::plan::customers::rules(views.owners(), &views.known_sources, now.wall);
                 self.passes = (passes_of(rules), age);
             }
             views.settings.current().clone()
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.network_hints));
-        let policy = Policy { local_networks: self.local_networks(), partitions: self.passes.0.clone(), ..policy };
+        let policy = Policy { local_networks: self.local_networks(), customers: self.passes.0.clone(), ..policy };
         let ((known_sources, no_partners), protected) = (self.known_sources.known(), self.protected.clone());
         let guests = self.guests();
         let allowlist = {
@@ -109,12 +109,12 @@ impl BackgroundTask for SensorPolicy {
 }
 
 fn passes_of(
-    rules: Vec<projections::plan::partitions::PartitionRules>,
-) -> sensors::partitions::PartitionPasses {
+    rules: Vec<projections::plan::customers::CustomerRules>,
+) -> sensors::customers::CustomerPasses {
     let ends = |ranges: Vec<projections::spans::AddressRange>| {
         ranges.iter().map(|range| (range.first, range.last)).collect()
     };
-    sensors::partitions::PartitionPasses::new(
+    sensors::customers::CustomerPasses::new(
         rules.into_iter().map(|own| (ends(own.systems), ends(own.allowed), own.unblocked)),
     )
 }

@@ -14,17 +14,17 @@ const MAX_PER_SERVER: usize = 14;
 #[derive(Default)]
 pub(super) struct CustomerSessions {
     by_server: OwnerSlots<ServerId>,
-    by_partition: OwnerSlots<String>,
+    by_customer: OwnerSlots<String>,
 }
 
 /// Keeps a session counted until it is dropped.
 pub(super) struct SessionPermit {
     _of_server: OwnerSlot<ServerId>,
-    _of_partition: OwnerSlot<String>,
+    _of_customer: OwnerSlot<String>,
 }
 
 impl CustomerSessions {
-    pub(super) fn admit(&self, server: ServerId, partition: String) -> Result<SessionPermit, Problem> {
+    pub(super) fn admit(&self, server: ServerId, customer: String) -> Result<SessionPermit, Problem> {
         let too_many = |place: &str| {
             let detail = format!(
                 "too many commands, shells, logs and copies are open in {place}; end one and try again"
@@ -32,10 +32,10 @@ impl CustomerSessions {
             Problem::new(ProblemCode::EngineFailed, detail)
         };
         let _of_server = self.by_server.take(server, MAX_PER_SERVER).ok_or_else(|| too_many("this server"))?;
-        let share = self.by_partition.take_share(&[partition], usize::MAX, MAX_IN_ALL_SERVERS);
+        let share = self.by_customer.take_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
         Ok(SessionPermit {
             _of_server,
-            _of_partition: share.ok_or_else(|| too_many("the servers of this host"))?,
+            _of_customer: share.ok_or_else(|| too_many("the servers of this host"))?,
         })
     }
 }
@@ -47,9 +47,9 @@ mod tests {
     #[test]
     fn customers_leave_sessions_in_each_server_and_on_the_host() {
         let (sessions, mut held) = (CustomerSessions::default(), Vec::new());
-        let mut fill = |server: u8, partition: &str| {
+        let mut fill = |server: u8, customer: &str| {
             let before = held.len();
-            let admit = || sessions.admit(ServerId::new([server; 16]), partition.to_owned()).ok();
+            let admit = || sessions.admit(ServerId::new([server; 16]), customer.to_owned()).ok();
             held.extend(std::iter::from_fn(admit));
             held.len() - before
         };

@@ -129,13 +129,13 @@ impl EngineHost {
     /// Takes a place for a session, if it enters a customer's server or one of its backups.
     fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
         let Some(server_id) = request.server() else { return Ok(None) };
-        let partition = {
+        let customer = {
             let views = self.host.views();
             let saved = || views.compute.points_of(server_id).first().map(|point| &point.profile);
             let profile = views.compute.server(server_id).map(|server| &server.profile).or_else(saved);
-            profile.map(|profile| profile.partition.clone()).filter(|partition| partition != SYSTEM)
+            profile.map(|profile| profile.customer.clone()).filter(|customer| customer != SYSTEM)
         };
-        partition.map(|partition| self.customer_sessions.admit(server_id, partition)).transpose()
+        customer.map(|customer| self.customer_sessions.admit(server_id, customer)).transpose()
     }
 }
 

@@ -50,7 +50,7 @@ pub(crate) enum FirewallCommand {
     Countries {
         networks: Box<Networks>,
     },
-    PartitionCountries(actuators::firewall::CountryNetworks),
+    CustomerCountries(actuators::firewall::CountryNetworks),
     Plan {
         plan: Box<FirewallPlan>,
         upto: LogIndex,
@@ -198,8 +198,8 @@ impl FirewallHandle {
     }
 
     /// Replaces the networks of the countries that partitions name. Waits while the queue is full.
-    pub(crate) fn partition_countries(&self, networks: actuators::firewall::CountryNetworks) {
-        let _ = self.sender.send(FirewallCommand::PartitionCountries(networks)); // The process is stopping.
+    pub(crate) fn customer_countries(&self, networks: actuators::firewall::CountryNetworks) {
+        let _ = self.sender.send(FirewallCommand::CustomerCountries(networks)); // The process is stopping.
     }
 
     /// Converges the kernel with the whole plan.

@@ -47,7 +47,8 @@ enum FirewallRequest<'a> {
     LoadFeeds,
     Relayout(Layout),
     SetCountries(Vec<(IpAddr, IpAddr)>),
-    SetPartitionCountries(Cow<'a, actuators::firewall::CountryNetworks>),
+    #[serde(rename = "SetPartitionCountries")]
+    SetCustomerCountries(Cow<'a, actuators::firewall::CountryNetworks>),
     StepCountries,
     FollowDevices,
     IsIntact,
@@ -130,11 +131,11 @@ impl FirewallProcess {
         self.ask(&FirewallRequest::SetCountries(ranges))
     }
 
-    pub(crate) fn set_partition_countries(
+    pub(crate) fn set_customer_countries(
         &mut self,
         networks: &actuators::firewall::CountryNetworks,
     ) -> anyhow::Result<()> {
-        self.ask(&FirewallRequest::SetPartitionCountries(Cow::Borrowed(networks)))
+        self.ask(&FirewallRequest::SetCustomerCountries(Cow::Borrowed(networks)))
     }
 
     pub(crate) fn step_countries(&mut self) -> anyhow::Result<usize> {
@@ -213,8 +214,8 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
                 server.firewall.set_countries(ranges.into_iter());
                 server.answer(|_| Ok(()))
             }
-            FirewallRequest::SetPartitionCountries(networks) => {
-                server.answer(|firewall| firewall.set_partition_countries(networks.into_owned()))
+            FirewallRequest::SetCustomerCountries(networks) => {
+                server.answer(|firewall| firewall.set_customer_countries(networks.into_owned()))
             }
             FirewallRequest::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
             FirewallRequest::FollowDevices => server.answer(Firewall::follow_devices),

@@ -96,7 +96,7 @@ struct FirewallWorker {
     /// Networks that country blocks drop.
     countries: Box<Networks>,
     /// Networks of the countries that partitions name.
-    partition_countries: actuators::firewall::CountryNetworks,
+    customer_countries: actuators::firewall::CountryNetworks,
     /// Whether the rules of partitions, or a denial that spares sources, wait for the next plan.
     awaits_plan: bool,
     /// Since when they are being loaded into the kernel; `None`: all are there.
@@ -161,7 +161,7 @@ pub(crate) fn start(
         at_systems: BlocksAtSystems::default(),
         rate_limits: RateLimits::default(),
         countries: Box::default(),
-        partition_countries: BTreeMap::new(),
+        customer_countries: BTreeMap::new(),
         awaits_plan: false,
         loads_countries_since: None,
         released: Vec::new(),
@@ -325,7 +325,7 @@ impl FirewallWorker {
                     self.countries = networks;
                     self.set_countries();
                 }
-                FirewallCommand::PartitionCountries(networks) => self.set_partition_countries(networks),
+                FirewallCommand::CustomerCountries(networks) => self.set_customer_countries(networks),
                 FirewallCommand::SetExemptions { networks } => {
                     self.never_block = networks;
                     self.ask_for_plan();
@@ -458,8 +458,8 @@ impl FirewallWorker {
         for &address in change.port_blocks.keys() {
             self.provisional.lift_ports(address);
         }
-        self.released.extend(&change.partitions.forgotten);
-        let needs_plan = change.partitions.is_outdated || change.spared.is_some();
+        self.released.extend(&change.customers.forgotten);
+        let needs_plan = change.customers.is_outdated || change.spared.is_some();
         self.awaits_plan |= needs_plan;
         // These are rare and affect everything: the whole plan is simpler.
         if change.never_block.is_some() || change.settings.is_some() || needs_plan {
@@ -514,7 +514,7 @@ impl FirewallWorker {
         let is_new = was_closed || has_mode_changed;
         if is_new {
             self.set_countries();
-            self.set_partition_countries(self.partition_countries.clone());
+            self.set_customer_countries(self.customer_countries.clone());
             if self.firewall.is_none() && self.may_drop() {
                 return;
             }
@@ -625,7 +625,7 @@ impl FirewallWorker {
             allowed: plan.allowed.clone(),
             never_block: plan.never_block.union(&self.never_block).copied().collect(),
             flooded: self.rate_limits.current(now),
-            partitions: plan.partitions.clone(),
+            customers: plan.customers.clone(),
             feeds: self.feeds.clone(),
         };
         self.provisional.renew(&mut desired, now);
@@ -645,12 +645,12 @@ impl FirewallWorker {
         }
     }
 
-    fn set_partition_countries(&mut self, networks: actuators::firewall::CountryNetworks) {
-        self.partition_countries = networks;
+    fn set_customer_countries(&mut self, networks: actuators::firewall::CountryNetworks) {
+        self.customer_countries = networks;
         match self
             .firewall
             .as_mut()
-            .map(|firewall| firewall.set_partition_countries(&self.partition_countries))
+            .map(|firewall| firewall.set_customer_countries(&self.customer_countries))
         {
             Some(Ok(())) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
             Some(Err(error)) => self.fail(&error),

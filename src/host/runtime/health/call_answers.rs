@@ -16,9 +16,9 @@ pub(super) fn answer(
     CallQuery { systems, question }: &CallQuery,
 ) -> CallAnswer {
     let (now, mut answer) = (host.clocks.system(), CallAnswer::default());
-    for (system, partition) in systems {
+    for (system, customer) in systems {
         // The two hosts may differ for a moment on whose server it is.
-        let settings = RecordingSettings::of_owner(&host.views(), *system, partition);
+        let settings = RecordingSettings::of_owner(&host.views(), *system, customer);
         let Some((search, open)) = settings.and_then(|settings| sensors.calls.search(*system, &settings, now)) else {
             continue;
         };

@@ -208,7 +208,7 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
 /// Nothing for a system that is gone for good.
 fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
     if let Some(id) = ServerId::parse(&folder.system) {
-        return views.compute.retention_in_folder(id, &folder.partition).unwrap_or_default();
+        return views.compute.retention_in_folder(id, &folder.customer).unwrap_or_default();
     }
     let network = folder.system.replace('_', "/").parse().ok();
     let named = network.filter(|network| views.endpoints.iter().any(|(named, _)| named == *network));

@@ -14,7 +14,7 @@ use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
 use projections::alerts::{AlertTarget, AlertKind, PhoneFacts, is_fraud_source};
 use projections::decide::{RecordedSystem, SYSTEM, Server};
-use projections::read::{LocalFacts, PartitionView, ReadModels};
+use projections::read::{LocalFacts, CustomerView, ReadModels};
 use projections::times::DAY;
 use sensors::service::{Summary, TrunkState};
 
@@ -36,12 +36,12 @@ pub(super) struct Blocks<'a> {
 
 impl<'a> Blocks<'a> {
     /// The protection of the partition that has the system with these addresses.
-    fn protection(self, system: &[IpAddr]) -> PartitionView<'a> {
+    fn protection(self, system: &[IpAddr]) -> CustomerView<'a> {
         let owner = system.first().and_then(|address| self.views.owners().of(*address));
-        PartitionView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
+        CustomerView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
     }
 
-    fn drops(self, protection: &PartitionView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
+    fn drops(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
         let (state, address) = (&self.host.state, source.ip());
         let named = naming(&state.feeds.read().unwrap_or_else(PoisonError::into_inner), address);
         let here = LocalFacts {
@@ -196,7 +196,7 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
             unreachable: phone.is_unreachable,
             server: server.as_ref().map(|server| ServerName::new(server.id, &server.name)),
             system: system.to_string(),
-            partition: server.as_ref().map_or(SYSTEM, |server| &server.partition).to_owned(),
+            customer: server.as_ref().map_or(SYSTEM, |server| &server.customer).to_owned(),
         }));
     }
     items.sort_by_cached_key(Phone::rank);

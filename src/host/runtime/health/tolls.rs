@@ -44,7 +44,7 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: server.profile.is_home_only(),
                 stop: server.profile.toll_stop().cloned(),
-                home: server.profile.home_country().or_else(|| compute.home_of(Some(&server.profile.partition))),
+                home: server.profile.home_country().or_else(|| compute.home_of(Some(&server.profile.customer))),
                 prefixes: server.profile.trunk_prefixes().to_vec(),
                 dialling: compute.dialling(id).cloned().unwrap_or_default(),
                 dismissed_at: compute.tolls_allowed_at(id),

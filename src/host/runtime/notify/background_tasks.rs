@@ -41,7 +41,7 @@ impl BackgroundTask for MailTask {
                 let now = host.clocks.system();
                 [
                     views.mail.due(&views.accounts, now),
-                    views.mail.partition_summaries_due(&views.accounts, now),
+                    views.mail.customer_summaries_due(&views.accounts, now),
                     views.stale_devices_due(now),
                 ]
                 .concat()

@@ -264,7 +264,7 @@ impl Notifier {
     async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
         let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
         let read = spawn_blocking(move || {
-            let (Topic::Summary { day } | Topic::PartitionSummary { day, .. }) = topic else {
+            let (Topic::Summary { day } | Topic::CustomerSummary { day, .. }) = topic else {
                 return Ok(RenderContext {
                     entry: Some(read_log_entry(&host, index)?),
                     ..RenderContext::default()
@@ -273,8 +273,8 @@ impl Notifier {
             let calendar = Calendar::of(&host.views().mail.notifications);
             let (log, mut filter) =
                 (host.views().attacks.clone(), projections::read::AttackFilter::default());
-            if let Topic::PartitionSummary { partition, .. } = &topic {
-                filter = filter.on(host.views().owners().systems(|owner| owner == partition));
+            if let Topic::CustomerSummary { customer, .. } = &topic {
+                filter = filter.on(host.views().owners().systems(|owner| owner == customer));
             }
             anyhow::Ok(RenderContext {
                 attacks: Some(DayOfAttacks::count_only(log, filter, calendar, Day(day))),

@@ -268,10 +268,10 @@ fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<ServerId, Count
     for point in compute.points().filter(|point| point.place.host == host) {
         let is_kept = compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
         if matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) && !is_kept {
-            let (name, partition) = (point.profile.name.clone(), point.profile.partition.clone());
+            let (name, customer) = (point.profile.name.clone(), point.profile.customer.clone());
             let subject = compute
                 .server(point.server)
-                .map_or(Subject { id: point.server, name, partition }, |server| server.subject());
+                .map_or(Subject { id: point.server, name, customer }, |server| server.subject());
             let bytes = compute.facts(point).and_then(|facts| facts.bytes).unwrap_or(0);
             readings.entry(point.server).or_insert_with(|| nothing(subject)).backup_bytes += bytes;
         }

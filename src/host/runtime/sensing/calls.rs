@@ -40,23 +40,23 @@ impl RecordingSettings {
         let RecordedSystem::Server(id) = system else { return Self::of_owner(views, system, SYSTEM) };
         let profile = &views.compute.server(id)?.profile;
         let addresses = profile.addresses().map(|assigned| assigned.address).collect();
-        Some(Self { addresses, ..Self::of_owner(views, system, &profile.partition)? })
+        Some(Self { addresses, ..Self::of_owner(views, system, &profile.customer)? })
     }
 
     /// Those of the calls that a partition has of a system, which may be another's now. They have no
     /// addresses.
-    pub(crate) fn of_owner(views: &ReadModels, system: RecordedSystem, partition: &str) -> Option<Self> {
+    pub(crate) fn of_owner(views: &ReadModels, system: RecordedSystem, customer: &str) -> Option<Self> {
         let folder = match system {
             RecordedSystem::Server(id) => Folder {
-                partition: views.compute.call_folder(id, partition)?.to_owned(),
+                customer: views.compute.call_folder(id, customer)?.to_owned(),
                 system: id.to_string(),
             },
-            RecordedSystem::Named(network) if partition == SYSTEM => {
-                Folder { partition: SYSTEM.to_owned(), system: network.to_string().replace('/', "_") }
+            RecordedSystem::Named(network) if customer == SYSTEM => {
+                Folder { customer: SYSTEM.to_owned(), system: network.to_string().replace('/', "_") }
             }
             RecordedSystem::Named(_) => return None,
         };
-        Some(Self { folder, retention: views.compute.call_retention(Some(partition)), addresses: Vec::new() })
+        Some(Self { folder, retention: views.compute.call_retention(Some(customer)), addresses: Vec::new() })
     }
 
     pub(crate) const fn keeps_calls(&self) -> bool {

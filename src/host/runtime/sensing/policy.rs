@@ -108,11 +108,11 @@ fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
 }
 
 fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
-    let partition = &server.profile.partition;
+    let customer = &server.profile.customer;
     let card = |nic: &Nic| {
         let networks = || nic.addresses.iter().filter_map(|own| compute.network(&own.network));
-        let is_chosen = partition != SYSTEM && networks().any(|network| network.partition == *partition);
-        let own = networks().filter(|network| network.partition == *partition).map(|network| network.range);
+        let is_chosen = customer != SYSTEM && networks().any(|network| network.customer == *customer);
+        let own = networks().filter(|network| network.customer == *customer).map(|network| network.range);
         Card { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
     };
     let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
@@ -121,7 +121,7 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
         AllowedAddress::Mac(_) => None,
     });
     VirtualServer {
-        partition: partition.clone(),
+        customer: customer.clone(),
         addresses: compute.sending_addresses(server).collect(),
         allowed: ranges.collect(),
         cards: server.profile.nics.iter().map(card).collect(),

@@ -69,7 +69,7 @@ impl ServiceState {
         let own = views.compute.servers().filter(|server| server.place.host == host.identity.host);
         let servers = Vec::from_iter(own.map(|server| TrackedServer {
             id: server.id,
-            partition: server.profile.partition.clone(),
+            customer: server.profile.customer.clone(),
             addresses: server.profile.addresses().map(|own| own.address).collect(),
             created_here: server.former_place.is_none().then_some(server.created_at),
         }));

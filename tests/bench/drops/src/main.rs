@@ -56,7 +56,7 @@ fn main() -> anyhow::Result<()> {
     // By default, a veth device without an XDP program does not receive in batches.
     run("ethtool", &["-K", HERE, "gro", "on"])?;
     if let Some(folder) = std::env::var_os("PALISADE_RULE_SETS") {
-        compare_partitions(folder.as_ref(), frames, rounds)?;
+        compare_customers(folder.as_ref(), frames, rounds)?;
     }
     for addresses in [10_000, 200_000] {
         let mut ebpf = load(addresses)?;
@@ -92,7 +92,7 @@ fn main() -> anyhow::Result<()> {
 }
 
 /// What 1,000 partitions with their own lists cost a frame that nftables drops.
-fn compare_partitions(folder: &std::path::Path, frames: u32, rounds: u32) -> anyhow::Result<()> {
+fn compare_customers(folder: &std::path::Path, frames: u32, rounds: u32) -> anyhow::Result<()> {
     let mut ebpf = load(10_000)?;
     let mut costs: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
     for _ in 0..rounds {

@@ -42,8 +42,8 @@ struct Guest {
 }
 
 impl Guest {
-    fn create(lab: &Lab, name: &str, partition: &str, place: DemoNamespace) -> Self {
-        lab.run(&format!("server add {name} --customer {partition} --on {place} --memory 64M --grace 1"));
+    fn create(lab: &Lab, name: &str, customer: &str, place: DemoNamespace) -> Self {
+        lab.run(&format!("server add {name} --customer {customer} --on {place} --memory 64M --grace 1"));
         let server = lab.server(name);
         let folder = lab.cluster.data(place).with_file_name("data-engines/servers");
         let monitor = fs::read_to_string(folder.join(server["id"].as_str().unwrap()).join("pid")).unwrap();
@@ -87,13 +87,13 @@ impl Drop for Registrar {
 }
 
 #[test]
-fn a_server_that_guesses_is_dropped_at_other_partitions_and_keeps_its_phones_and_its_own() {
+fn a_server_that_guesses_is_dropped_at_other_customers_and_keeps_its_phones_and_its_own() {
     let Some(lab) = Lab::start("a_server_that_guesses_is_dropped_at_other_partitions") else { return };
     lab.run("customer add alpha");
     lab.run("customer add bravo");
     let hacked = Guest::create(&lab, "hacked", "alpha", Host1);
     let [own, victim, other] = [("own", "alpha"), ("victim", "bravo"), ("other", "bravo")]
-        .map(|(name, partition)| Guest::create(&lab, name, partition, Host2));
+        .map(|(name, customer)| Guest::create(&lab, name, customer, Host2));
     let _registrars = [&hacked, &own, &victim, &other].map(Guest::registrar);
     let _carrier = Registrar::start(&mut lab.cluster.network.run_in(Office, binary()));
     let carrier = Office.ipv4().unwrap().to_string();

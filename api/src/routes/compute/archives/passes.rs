@@ -36,7 +36,7 @@ const TASK_WAIT: Duration = Duration::from_secs(120);
 pub(super) fn spec_of_machine(name: String) -> ServerSpec {
     ServerSpec {
         name,
-        partition: SYSTEM.to_owned(),
+        customer: SYSTEM.to_owned(),
         engine: EngineKind::Lxc,
         origin: ImportResult::ORIGIN.to_owned(),
         memory_bytes: USUAL_MEMORY_BYTES,

@@ -42,13 +42,13 @@ type Systems = Vec<(RecordedSystem, String)>;
 impl Scope {
     fn systems(&self, views: &ReadModels, rights: &Rights, is_list: bool) -> Result<Systems, ApiError> {
         let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.reaches(SYSTEM));
-        let servers = views.compute.servers().filter(|server| rights.reaches(&server.profile.partition));
+        let servers = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server =
-            |server: &projections::decide::Server| (RecordedSystem::Server(server.id), server.profile.partition.clone());
-        let former = || views.compute.former_calls().filter(|calls| rights.reaches(calls.partition));
+            |server: &projections::decide::Server| (RecordedSystem::Server(server.id), server.profile.customer.clone());
+        let former = || views.compute.former_calls().filter(|calls| rights.reaches(calls.customer));
         let of_former =
-            |calls: FormerCalls<'_>| (RecordedSystem::Server(calls.server), calls.partition.to_owned());
+            |calls: FormerCalls<'_>| (RecordedSystem::Server(calls.server), calls.customer.to_owned());
         match (&self.server, &self.system) {
             (Some(typed), None) => {
                 let is_meant =
@@ -204,9 +204,9 @@ fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
 
 /// A former owner does not learn what the next one calls the server.
 fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
-    let present = views.compute.server(id).filter(|server| rights.reaches(&server.profile.partition));
+    let present = views.compute.server(id).filter(|server| rights.reaches(&server.profile.customer));
     let former =
-        || views.compute.former_calls().find(|calls| calls.server == id && rights.reaches(calls.partition));
+        || views.compute.former_calls().find(|calls| calls.server == id && rights.reaches(calls.customer));
     present.map(|server| server.profile.name.as_str()).or_else(|| former().map(|calls| calls.name))
 }
 
@@ -263,7 +263,7 @@ fn merge(
 }
 
 fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
-    let kept = systems.iter().map(|(_, partition)| views.compute.call_retention(Some(partition)));
+    let kept = systems.iter().map(|(_, customer)| views.compute.call_retention(Some(customer)));
     let code = match kept.map(|own| (own.summary_days, own.message_days)).max()? {
         (0, _) => CallGapCode::Off,
         (_, 0) if has_messages => CallGapCode::MessagesOff,

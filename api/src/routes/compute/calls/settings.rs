@@ -2,7 +2,7 @@
 
 use api_types::compute::{CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings};
 use http::StatusCode;
-use log_format::event::{CallRetention, HomeCountrySet, PartitionTollsSet, RuleMode};
+use log_format::event::{CallRetention, HomeCountrySet, CustomerTollsSet, RuleMode};
 use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, plain_name};
 use warp::reply::Response;
 
@@ -14,18 +14,18 @@ use crate::routes::{harm, respond};
 
 fn shown(call: &Call) -> Result<CallSettings, ApiError> {
     let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
-    let partition = Some(call.path_value("partition")).filter(|typed| !typed.is_empty()).map(plain_name);
-    let most = match &partition {
+    let customer = Some(call.path_value("partition")).filter(|typed| !typed.is_empty()).map(plain_name);
+    let most = match &customer {
         None => CallRetention::LONGEST,
-        Some(name) if views.accounts.has_partition(name) && rights.reaches(name) => {
+        Some(name) if views.accounts.has_customer(name) && rights.reaches(name) => {
             views.compute.call_retention(None)
         }
         Some(name) => return Err(Refused::NotFound("customer", name.clone()).into()),
     };
-    let CallRetention { message_days, summary_days } = views.compute.call_retention(partition.as_deref());
+    let CallRetention { message_days, summary_days } = views.compute.call_retention(customer.as_deref());
     Ok(CallSettings {
-        size_bytes: partition.is_none().then(|| views.compute.call_store_bytes()),
-        partition,
+        size_bytes: customer.is_none().then(|| views.compute.call_store_bytes()),
+        customer,
         message_days,
         summary_days,
         max_message_days: most.message_days,
@@ -41,7 +41,7 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
     let PatchCallSettings { message_days, summary_days, size_bytes } = call.json().await?;
     call.catch_up_with_log().await;
     let change =
-        RetentionChange { partition: shown(&call)?.partition, message_days, summary_days, size_bytes };
+        RetentionChange { customer: shown(&call)?.customer, message_days, summary_days, size_bytes };
     let harm = harm::of_call_retention(&call.app.ports.reads.views(), &change);
     harm::check(harm, call.is_confirmed)?;
     call.submit(CommandBody::compute(ComputeCommand::KeepCalls(change))).await?;
@@ -50,10 +50,10 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
 
 /// The partition in the path, with its choice.
 fn tolls(call: &Call) -> Result<(String, TollSettings), ApiError> {
-    let (partition, views) = (shown(call)?.partition.unwrap_or_default(), call.app.ports.reads.views());
-    let own = views.compute.customer_tolls(&partition).cloned().unwrap_or_default();
+    let (customer, views) = (shown(call)?.customer.unwrap_or_default(), call.app.ports.reads.views());
+    let own = views.compute.customer_tolls(&customer).cloned().unwrap_or_default();
     let always_call = own.always_call.0.iter().map(ToString::to_string).collect();
-    Ok((partition, TollSettings { mode: own.mode.map(|mode| mode.name().into()), always_call }))
+    Ok((customer, TollSettings { mode: own.mode.map(|mode| mode.name().into()), always_call }))
 }
 
 pub(super) async fn show_tolls(mut call: Call) -> Result<Response, ApiError> {
@@ -65,8 +65,8 @@ pub(super) async fn set_tolls(mut call: Call) -> Result<Response, ApiError> {
     let mode =
         mode.map(|typed| parse_choice("mode", typed.as_str(), &RuleMode::ALL, RuleMode::name)).transpose()?;
     call.catch_up_with_log().await;
-    let set = PartitionTollsSet {
-        partition: tolls(&call)?.0,
+    let set = CustomerTollsSet {
+        customer: tolls(&call)?.0,
         mode,
         always_call: parse_always_called(&always_call)?,
     };
@@ -75,8 +75,8 @@ pub(super) async fn set_tolls(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn home(call: &Call) -> Result<Home, ApiError> {
-    let partition = shown(call)?.partition;
-    let country = call.app.ports.reads.views().compute.home_of(partition.as_deref());
+    let customer = shown(call)?.customer;
+    let country = call.app.ports.reads.views().compute.home_of(customer.as_deref());
     Ok(Home { country: country.map(|country| country.to_string()) })
 }
 
@@ -88,7 +88,7 @@ pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
     let PutHome { country } = call.json().await?;
     let country = parse_home("country", &country)?;
     call.catch_up_with_log().await;
-    let set = HomeCountrySet { partition: shown(&call)?.partition, country };
+    let set = HomeCountrySet { customer: shown(&call)?.customer, country };
     call.submit(CommandBody::compute(ComputeCommand::SetHome(set))).await?;
     respond::json(StatusCode::OK, &home(&call)?)
 }

@@ -23,7 +23,7 @@ pub(super) fn sequences() -> Vec<Event> {
         PowerAtSiteSet { site: site(), subject: subject(), is_on: false }.into(),
         ServerImported { subject: subject(), original: settings.ancestor }.into(),
         LimitsImposed {
-            partition: "acme".to_owned(),
+            customer: "acme".to_owned(),
             server: Some(SERVER),
             limits: vec![ServerOption::Io(5)],
             grace_seconds: Some(90),
@@ -104,16 +104,16 @@ fn safety() -> Vec<Event> {
         }
         .into(),
         SpentPointsRemoved { host: HostId::new(2), servers: vec![SERVER] }.into(),
-        CallRecordsSet { partition: None, retention: CallRetention::USUAL, size_bytes: Some(1 << 30) }.into(),
+        CallRecordsSet { customer: None, retention: CallRetention::USUAL, size_bytes: Some(1 << 30) }.into(),
         CallRecordsSet {
-            partition: Some("acme".to_owned()),
+            customer: Some("acme".to_owned()),
             retention: CallRetention::default(),
             size_bytes: None,
         }
         .into(),
-        CallsRead { system: "pbx1".to_owned(), partition: "acme".to_owned(), has_messages: true }.into(),
-        PartitionDescribed {
-            partition: "acme".to_owned(),
+        CallsRead { system: "pbx1".to_owned(), customer: "acme".to_owned(), has_messages: true }.into(),
+        CustomerDescribed {
+            customer: "acme".to_owned(),
             display_name: "Acme Ltd".to_owned(),
             contact: "ana@example.net".to_owned(),
             note: "Pays yearly".to_owned(),
@@ -125,7 +125,7 @@ fn safety() -> Vec<Event> {
 
 pub(super) fn certificates() -> Vec<Event> {
     let (name, directory) = ("pbx.example.net".to_owned(), "https://ca.example.net/dir".to_owned());
-    let subject = Subject { id: SERVER, name: "pbx1".to_owned(), partition: "acme".to_owned() };
+    let subject = Subject { id: SERVER, name: "pbx1".to_owned(), customer: "acme".to_owned() };
     let (server, names, serial) = (|| Some(subject.clone()), || vec![name.clone()], || "0a1b".to_owned());
     let sealed = || Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] };
     let settings = AcmeSettings {
@@ -140,7 +140,7 @@ pub(super) fn certificates() -> Vec<Event> {
     });
     let others = [
         AcmeSet { settings, key: sealed() }.into(),
-        CertificateNamesGiven { partition: "acme".to_owned(), names: names() }.into(),
+        CertificateNamesGiven { customer: "acme".to_owned(), names: names() }.into(),
         CertificateIssued {
             server: server(),
             names: names(),

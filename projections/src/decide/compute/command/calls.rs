@@ -17,7 +17,7 @@ pub enum RecordedSystem {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetentionChange {
     /// The customer; `None`: the cluster.
-    pub partition: Option<String>,
+    pub customer: Option<String>,
     /// The days for SIP messages.
     pub message_days: Option<u16>,
     /// The days for the summaries of calls.

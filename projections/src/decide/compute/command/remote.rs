@@ -20,7 +20,7 @@ pub struct IncomingServer {
     /// Its name; `None`: the one that it brings.
     pub name: Option<String>,
     /// Its partition; `None`: the one that the log knows it in, or else the caller's.
-    pub partition: Option<String>,
+    pub customer: Option<String>,
     /// Its primary network card; `None`: it gets no network.
     pub card: Option<NicRequest>,
     /// Whether it is started.
@@ -54,7 +54,7 @@ pub struct NewRestore {
     /// Whether it may use its trunks although its original may still run.
     pub with_trunks: bool,
     /// Its partition; `None`: that of the point.
-    pub partition: Option<String>,
+    pub customer: Option<String>,
 }
 
 /// A new server whose manifest the provider vouches for.
@@ -126,7 +126,7 @@ pub struct NewInvitation {
     /// The host that receives the copies.
     pub host: HostId,
     /// The partition that owns the copies; `None`: `system`.
-    pub partition: Option<String>,
+    pub customer: Option<String>,
     /// Quota and retention.
     pub policy: SourceChange,
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     BatchCommand, CertificateCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer,
-    NewClone, NewImage, NewServer, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand,
+    NewClone, NewImage, NewServer, NicRequest, CustomerCommand, PolicyChange, RecordedSystem, RemoteCommand,
     RemoteReport, Report, RetentionChange, Retired, RoutingCommand, ScheduleDefinition, SealedSetup,
     ServerChange,
 };
@@ -106,7 +106,7 @@ pub(super) enum WireCommand {
     Undrain(HostId, u32),
     Remote(RemoteCommand),
     RemoteReport(RemoteReport),
-    Partition(String, PartitionCommand),
+    Customer(String, CustomerCommand),
     OfferNetwork(NetworkOffer),
     MoveLive(ServerId, HostId),
     CloneWithTrunks(WireClone),
@@ -130,7 +130,7 @@ pub(super) enum WireCommand {
     Purge(ServerId),
     Undelete(ServerId, Option<String>),
     LeaveBehind(PoolRef, ServerId),
-    SetTolls(log_format::event::PartitionTollsSet),
+    SetTolls(log_format::event::CustomerTollsSet),
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
     TestCall(ServerId, super::TestCallCommand),
@@ -174,7 +174,7 @@ macro_rules! convert {
             RemoveAddress(a, b), ChangeAddress(a, b, c), Enter(a, b), Restart(a), Snapshot(a, b),
             RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
-            Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
+            Undrain(a, b), Remote(a), RemoteReport(a), Customer(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
             Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),

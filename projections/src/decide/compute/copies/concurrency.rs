@@ -96,7 +96,7 @@ impl Rules<'_> {
 
 /// Whether a server's customer may have a further copy beside these.
 fn has_share(copies: &[&Job], server: &Server) -> bool {
-    let partition = &server.profile.partition;
-    partition == SYSTEM
-        || copies.iter().filter(|job| job.is_of_partition(partition)).count() < MAX_COPIES_PER_CUSTOMER
+    let customer = &server.profile.customer;
+    customer == SYSTEM
+        || copies.iter().filter(|job| job.is_of_customer(customer)).count() < MAX_COPIES_PER_CUSTOMER
 }

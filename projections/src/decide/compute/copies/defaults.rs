@@ -117,7 +117,7 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_defaults(&self, change: &DefaultsChange) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         self.compute.check_defaults(change)?;
         let defaults = self.compute.defaults_after(change);
         Ok(Vec::from_iter(
@@ -127,7 +127,7 @@ impl Rules<'_> {
 
     /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.
     pub(in crate::decide::compute) fn add_following_job(&self, schedule: Schedule) -> Decided {
-        let is_fit = matches!(schedule.selection, Selection::Partition(_))
+        let is_fit = matches!(schedule.selection, Selection::Customer(_))
             && matches!(schedule.destination, Destination::AnyHost(_) | Destination::Dataset(_));
         if !is_fit {
             return Err(Refused::invalid("name", &schedule.name, "cannot follow the defaults"));

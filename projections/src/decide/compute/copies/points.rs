@@ -61,7 +61,7 @@ impl Compute {
     pub fn subject_of(&self, point: &RecoveryPoint) -> Subject {
         let deleted = || {
             let name = self.deleted.get(&point.server).map_or(&point.profile.name, |gone| &gone.name).clone();
-            Subject { id: point.server, name, partition: point.profile.partition.clone() }
+            Subject { id: point.server, name, customer: point.profile.customer.clone() }
         };
         self.server(point.server).map_or_else(deleted, |server| server.subject())
     }
@@ -91,7 +91,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn keep_point(&mut self, point: &RecoveryPoint, at: Timestamp) {
         let point = &self.with_reachability(point);
-        self.usage.note_server(&point.profile.partition, point.server, at);
+        self.usage.note_server(&point.profile.customer, point.server, at);
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
         let order = self.revision();
         let answered_sip = asked.is_some_and(Output::has_answered);

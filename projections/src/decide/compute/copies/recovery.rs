@@ -29,7 +29,7 @@ impl Compute {
     }
 
     /// The partitions that are being removed.
-    pub(crate) fn partitions_in_removal(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn customers_in_removal(&self) -> impl Iterator<Item = &String> {
         self.removals.iter()
     }
 }

@@ -294,7 +294,7 @@ impl Rules<'_> {
     /// Adds the events that define a repository and start the job that opens it.
     fn open_repository(&self, mut events: Vec<Event>, dataset: &Dataset, repository: Repository) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         if repository.keeps_state {
             // The state has the keys to every user's password and second factor.
             self.rights.require(Privilege::HostMembers)?;
@@ -314,7 +314,7 @@ impl Rules<'_> {
 
     /// Removes a dataset with a repository. Its backups stay there, and a new dataset finds them.
     pub(super) fn remove_repository(&self, name: &str, with_backups: bool) -> Decided {
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         if self.compute.is_repository_busy(name) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }

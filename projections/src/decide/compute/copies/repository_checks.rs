@@ -112,7 +112,7 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn check_repository(&self, name: &str) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         if self.compute.dataset(name).is_some() && self.compute.repository(name).is_none() {
             let detail =
                 format!("{name} has its backups in a pool; `palisade backup check SERVER` boots one");

@@ -37,10 +37,10 @@ impl<'a> Rules<'a> {
     fn require_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
         let reaches_all = match selection {
             Selection::All => self.rights.reaches_all(),
-            Selection::Partition(partition) => self.rights.reaches(partition),
+            Selection::Customer(customer) => self.rights.reaches(customer),
             Selection::Listed(servers) => {
                 let mut servers = servers.iter().filter_map(|id| self.compute.server(*id));
-                servers.all(|server| self.rights.reaches(&server.profile.partition))
+                servers.all(|server| self.rights.reaches(&server.profile.customer))
             }
         };
         allow(reaches_all, "the job includes servers of other customers; ask an administrator of all")
@@ -117,7 +117,7 @@ impl<'a> Rules<'a> {
         self.check_destination(&schedule.destination, before.map(|before| &before.destination))?;
         match &mut schedule.selection {
             Selection::All => self.require_all_selected(&Selection::All)?,
-            Selection::Partition(partition) => self.check_partition(partition)?,
+            Selection::Customer(customer) => self.check_customer(customer)?,
             Selection::Listed(servers) => {
                 servers.sort();
                 servers.dedup();
@@ -187,7 +187,7 @@ impl<'a> Rules<'a> {
         if points.iter().any(|point| self.is_used_by_open_job(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
-        let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.partition));
+        let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.customer));
         allow(are_own, "that would remove recovery points of other customers; ask an administrator of all")?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
@@ -217,7 +217,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn change_dataset_in_pool(&self, dataset: Dataset) -> Decided {
         self.require_replication_privilege()?;
         self.rights.require(Privilege::StorageEdit)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         let name = &dataset.name;
         let before = self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         if before.place != dataset.place || self.compute.repository(name).is_some() {

@@ -16,10 +16,10 @@ const MAX_READINGS: usize = 1_000;
 
 impl Compute {
     /// How long the calls of a partition are kept; `None`: the cluster's choice.
-    pub fn call_retention(&self, partition: Option<&str>) -> CallRetention {
+    pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
         let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
         let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
-        chosen(partition).map_or(of_cluster, |own| own.within(of_cluster))
+        chosen(customer).map_or(of_cluster, |own| own.within(of_cluster))
     }
 
     /// The bytes of calls that each host keeps at most.
@@ -37,25 +37,25 @@ impl Compute {
     pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
         let retention = self.first_call_retention();
         let is_unsaid = retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
-        let first = is_unsaid.then_some(CallRecordsSet { partition: None, retention, size_bytes: None });
+        let first = is_unsaid.then_some(CallRecordsSet { customer: None, retention, size_bytes: None });
         first.into_iter().chain(self.call_records.values().cloned())
     }
 }
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_calls(&self, change: RetentionChange) -> Decided {
-        let RetentionChange { partition, message_days, summary_days, size_bytes } = change;
-        let limit = if let Some(partition) = &partition {
-            self.rights.require_in(partition, Privilege::ServerEdit)?;
-            self.check_partition(partition)?;
+        let RetentionChange { customer, message_days, summary_days, size_bytes } = change;
+        let limit = if let Some(customer) = &customer {
+            self.rights.require_in(customer, Privilege::ServerEdit)?;
+            self.check_customer(customer)?;
             self.compute.call_retention(None)
         } else {
             self.rights.require(Privilege::SettingsEdit)?;
-            self.require_all_partitions()?;
+            self.require_all_customers()?;
             CallRetention::LONGEST
         };
-        if let Some(bytes) = size_bytes.filter(|bytes| partition.is_some() || *bytes < MIN_BYTES) {
-            let advice = if partition.is_some() {
+        if let Some(bytes) = size_bytes.filter(|bytes| customer.is_some() || *bytes < MIN_BYTES) {
+            let advice = if customer.is_some() {
                 "is for the whole cluster; leave it out"
             } else {
                 "is too small; use at least 1 MiB"
@@ -68,15 +68,15 @@ impl Rules<'_> {
             }
             _ => Ok(asked.unwrap_or(before).min(most)),
         };
-        let before = self.compute.call_retention(partition.as_deref());
+        let before = self.compute.call_retention(customer.as_deref());
         let at_least = before.summary_days.max(message_days.unwrap_or(0));
         let summary_days = checked("summary_days", summary_days, at_least, limit.summary_days)?;
         let most = limit.message_days.min(summary_days);
         let message_days = checked("message_days", message_days, before.message_days, most)?;
-        let size_bytes = partition.is_none().then(|| size_bytes.unwrap_or(self.compute.call_store_bytes()));
+        let size_bytes = customer.is_none().then(|| size_bytes.unwrap_or(self.compute.call_store_bytes()));
         let set =
-            CallRecordsSet { partition, retention: CallRetention { message_days, summary_days }, size_bytes };
-        Ok(Vec::from_iter((self.compute.call_records.get(&set.partition) != Some(&set)).then(|| set.into())))
+            CallRecordsSet { customer, retention: CallRetention { message_days, summary_days }, size_bytes };
+        Ok(Vec::from_iter((self.compute.call_records.get(&set.customer) != Some(&set)).then(|| set.into())))
     }
 
     /// The events that put a reading into the audit log. The API answers only after them.
@@ -90,9 +90,9 @@ impl Rules<'_> {
         }
         let mut events = Vec::new();
         for system in systems {
-            for (system, partition) in self.owners_of_calls(*system)? {
-                self.rights.require_in(&partition, Privilege::CallsRead)?;
-                events.push(CallsRead { system, partition, has_messages }.into());
+            for (system, customer) in self.owners_of_calls(*system)? {
+                self.rights.require_in(&customer, Privilege::CallsRead)?;
+                events.push(CallsRead { system, customer, has_messages }.into());
             }
         }
         if MAX_READINGS < events.len() {
@@ -110,11 +110,11 @@ impl Rules<'_> {
         let former = self
             .compute
             .former_calls()
-            .filter(|calls| calls.server == id && self.rights.reaches(calls.partition));
+            .filter(|calls| calls.server == id && self.rights.reaches(calls.customer));
         let mut owners =
-            Vec::from_iter(former.map(|calls| (calls.name.to_owned(), calls.partition.to_owned())));
+            Vec::from_iter(former.map(|calls| (calls.name.to_owned(), calls.customer.to_owned())));
         match self.server(id, Privilege::CallsRead) {
-            Ok(server) => owners.push((server.profile.name.clone(), server.profile.partition.clone())),
+            Ok(server) => owners.push((server.profile.name.clone(), server.profile.customer.clone())),
             Err(refused) if owners.is_empty() => return Err(refused),
             Err(_) => {}
         }

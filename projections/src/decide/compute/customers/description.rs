@@ -1,6 +1,6 @@
 //! What the provider writes about a customer: a display name, a contact and a note.
 
-use log_format::event::{PartitionDescribed, Privilege};
+use log_format::event::{CustomerDescribed, Privilege};
 use log_format::time::Timestamp;
 
 use crate::decide::access::values::is_visible_line;
@@ -46,19 +46,19 @@ impl DescriptionChange {
 
 impl Compute {
     /// What the provider has written about a customer.
-    pub fn description_of(&self, partition: &str) -> Option<&PartitionDescribed> {
-        self.descriptions.get(partition)
+    pub fn description_of(&self, customer: &str) -> Option<&CustomerDescribed> {
+        self.descriptions.get(customer)
     }
 
     /// The descriptions of the customers that are not being removed.
-    pub(crate) fn descriptions(&self) -> impl Iterator<Item = &PartitionDescribed> {
-        self.descriptions.values().filter(|own| !self.removals.contains(&own.partition))
+    pub(crate) fn descriptions(&self) -> impl Iterator<Item = &CustomerDescribed> {
+        self.descriptions.values().filter(|own| !self.removals.contains(&own.customer))
     }
 
     /// Removes from a state of the past the contacts and notes of customers who have gone since.
     pub(crate) fn forget_contacts(&mut self, accounts: &Accounts, present: &Forgotten) {
-        let has_gone = |name: &String| present.customers.get(name) != Some(&accounts.partition_since(name));
-        let gone = self.descriptions.values_mut().filter(|own| has_gone(&own.partition));
+        let has_gone = |name: &String| present.customers.get(name) != Some(&accounts.customer_since(name));
+        let gone = self.descriptions.values_mut().filter(|own| has_gone(&own.customer));
         let kept = self.kept.customers.iter_mut().filter(|own| !present.kept.contains(&own.removed_at));
         for own in gone.chain(kept.filter_map(KeptCustomer::description_mut)) {
             (own.contact, own.note) = Default::default();
@@ -72,14 +72,14 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(super) fn describe(&self, partition: String, change: DescriptionChange) -> Decided {
-        self.rights.require(Privilege::PartitionEdit)?;
-        self.require_customer(&partition, Privilege::PartitionEdit)?;
+    pub(super) fn describe(&self, customer: String, change: DescriptionChange) -> Decided {
+        self.rights.require(Privilege::CustomerEdit)?;
+        self.require_customer(&customer, Privilege::CustomerEdit)?;
         change.check()?;
-        let before = self.compute.description_of(&partition).cloned().unwrap_or_default();
-        let before = PartitionDescribed { partition, ..before };
-        let after = PartitionDescribed {
-            partition: before.partition.clone(),
+        let before = self.compute.description_of(&customer).cloned().unwrap_or_default();
+        let before = CustomerDescribed { customer, ..before };
+        let after = CustomerDescribed {
+            customer: before.customer.clone(),
             display_name: change.display_name.unwrap_or_else(|| before.display_name.clone()),
             contact: change.contact.unwrap_or_else(|| before.contact.clone()),
             note: change.note.unwrap_or_else(|| before.note.clone()),

@@ -84,15 +84,15 @@ impl Compute {
 impl Rules<'_> {
     /// A customer works without the offer and the copies. So what the caller may not give is left
     /// out, and does not refuse him.
-    pub(super) fn equip_first_server(&self, partition: &str, wants_copies: bool) -> Decided {
-        self.require_customer(partition, Privilege::PartitionEdit)?;
-        let Some(server) = self.compute.servers().find(|server| server.profile.partition == partition) else {
+    pub(super) fn equip_first_server(&self, customer: &str, wants_copies: bool) -> Decided {
+        self.require_customer(customer, Privilege::CustomerEdit)?;
+        let Some(server) = self.compute.servers().find(|server| server.profile.customer == customer) else {
             return Ok(Vec::new());
         };
         let mut events = Vec::new();
         let network = self.compute.networks_of(&server.profile).next();
-        if let Some(network) = network.filter(|network| network.partition == SYSTEM) {
-            events.extend(self.offer_network_to(partition.to_owned(), &network.name).unwrap_or_default());
+        if let Some(network) = network.filter(|network| network.customer == SYSTEM) {
+            events.extend(self.offer_network_to(customer.to_owned(), &network.name).unwrap_or_default());
         }
         let is_missing = |is_backup: &bool| self.compute.job_that_protects(server, *is_backup).is_none();
         let missing = [false, true].into_iter().filter(is_missing);

@@ -4,15 +4,15 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Event, Feature, JobKind, PartitionRemoved, PartitionResumed,
-    PartitionSuspended, RecoveryPoint, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
+    AccountEvent, ComputeEvent, Event, Feature, JobKind, CustomerRemoved, CustomerResumed,
+    CustomerSuspended, RecoveryPoint, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
     ServerChanged, ServerNetwork, ServerPowerSet, ServerSpec,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::access::values::check_text;
-use crate::decide::compute::command::PartitionCommand;
+use crate::decide::compute::command::CustomerCommand;
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::kept::CustomerStage;
@@ -48,30 +48,30 @@ impl Compute {
     pub fn contents<'a>(
         &'a self,
         accounts: &'a Accounts,
-        partition: &'a str,
+        customer: &'a str,
         now: Timestamp,
     ) -> Contents<'a> {
-        let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Partition(own) if own == partition);
-        let names_it = |user: &&User| user.profile.partitions.iter().any(|own| own == partition);
+        let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Customer(own) if own == customer);
+        let names_it = |user: &&User| user.profile.customers.iter().any(|own| own == customer);
         Contents {
-            servers: self.servers().filter(|server| server.profile.partition == partition).collect(),
-            copies: self.points().filter(|point| point.profile.partition == partition).collect(),
+            servers: self.servers().filter(|server| server.profile.customer == customer).collect(),
+            copies: self.points().filter(|point| point.profile.customer == customer).collect(),
             jobs: self.plans().filter(selects_it).collect(),
-            networks: self.networks().filter(|network| network.partition == partition).collect(),
+            networks: self.networks().filter(|network| network.customer == customer).collect(),
             users: accounts.users().filter(names_it).collect(),
-            roles: accounts.roles().filter(|role| role.partition == partition).collect(),
-            tokens: accounts.tokens_naming(partition, now).collect(),
+            roles: accounts.roles().filter(|role| role.customer == customer).collect(),
+            tokens: accounts.tokens_naming(customer, now).collect(),
         }
     }
 
     /// The partition of the server that has an address, and since when the partition has it.
     pub(crate) fn holder_of_address(&self, address: IpAddr) -> Option<(&str, Timestamp)> {
-        self.holders.get(&address).map(|(partition, since)| (partition.as_str(), *since))
+        self.holders.get(&address).map(|(customer, since)| (customer.as_str(), *since))
     }
 
     /// The same for the addresses of all servers.
     pub(crate) fn held_addresses(&self) -> impl Iterator<Item = (IpAddr, (&str, Timestamp))> {
-        self.holders.iter().map(|(address, (partition, since))| (*address, (partition.as_str(), *since)))
+        self.holders.iter().map(|(address, (customer, since))| (*address, (customer.as_str(), *since)))
     }
 
     /// Follows the addresses and the partition of a server. Call it before the server changes;
@@ -83,7 +83,7 @@ impl Compute {
         at: Timestamp,
     ) {
         if let Some(before) = self.servers.get(&id).map(|server| &server.profile) {
-            let same = after.filter(|after| after.partition == before.partition);
+            let same = after.filter(|after| after.customer == before.customer);
             for own in
                 before.addresses().filter(|own| same.is_none_or(|after| !after.has_address(own.address)))
             {
@@ -95,7 +95,7 @@ impl Compute {
             if self.holders.contains_key(&own.address) {
                 continue;
             }
-            self.holders.insert(own.address, (after.partition.clone(), at));
+            self.holders.insert(own.address, (after.customer.clone(), at));
             // A deleted server that gets the address back must not see the attacks on this one.
             for (_, kept) in self.kept.servers.iter_mut().filter(|(kept_id, _)| **kept_id != id) {
                 kept.held_since.remove(&own.address);
@@ -108,42 +108,42 @@ impl Compute {
         &mut self,
         ServerChanged { server, before, after, .. }: &ServerChanged,
     ) {
-        let copies = self.points.get_mut(server).filter(|_| before.partition != after.partition);
-        copies.into_iter().flatten().for_each(|point| point.profile.partition.clone_from(&after.partition));
+        let copies = self.points.get_mut(server).filter(|_| before.customer != after.customer);
+        copies.into_iter().flatten().for_each(|point| point.profile.customer.clone_from(&after.customer));
         let abandoned = self.abandoned.values_mut().filter(|(id, _)| id == server);
-        abandoned.for_each(|(_, spec)| spec.partition.clone_from(&after.partition));
+        abandoned.for_each(|(_, spec)| spec.customer.clone_from(&after.customer));
     }
 
-    pub(in crate::decide::compute) fn evolve_partition(&mut self, event: &AccountEvent) {
-        if let AccountEvent::PartitionCreated(created) = event {
-            self.usage.add_customer(&created.partition);
-            self.customer_limits.with_share.extend(self.has(Feature::CustomerLimits).then(|| created.partition.clone()));
-        } else if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
-            self.set_data_aside(partition);
-            self.usage.remove_customer(partition);
-            self.customer_limits.of_partitions.remove(partition);
-            self.customer_limits.of_deleted.remove(partition);
-            self.customer_limits.with_share.remove(partition);
-            self.customer_limits.suspended.remove(partition);
-            self.customer_limits.remembered.retain(|_, spec| spec.partition != *partition);
-            self.withdraw_offers(partition);
-            self.quotas.remove(partition);
-            self.descriptions.remove(partition);
-            self.certificates.forget_partition(partition);
-            self.call_records.remove(&Some(partition.clone()));
-            self.tolls.remove(partition);
-            self.homes.remove(&Some(partition.clone()));
-            self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
-            self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));
-            self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(partition.clone())));
-            self.lists.take(partition);
-            self.removals.remove(partition);
-        } else if let AccountEvent::PartitionSuspended(suspended) = event {
-            self.removals.extend(suspended.is_removed.then(|| suspended.partition.clone()));
-            self.customer_limits.suspended.insert(suspended.partition.clone());
+    pub(in crate::decide::compute) fn evolve_customer(&mut self, event: &AccountEvent) {
+        if let AccountEvent::CustomerCreated(created) = event {
+            self.usage.add_customer(&created.customer);
+            self.customer_limits.with_share.extend(self.has(Feature::CustomerLimits).then(|| created.customer.clone()));
+        } else if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = event {
+            self.set_data_aside(customer);
+            self.usage.remove_customer(customer);
+            self.customer_limits.of_customers.remove(customer);
+            self.customer_limits.of_deleted.remove(customer);
+            self.customer_limits.with_share.remove(customer);
+            self.customer_limits.suspended.remove(customer);
+            self.customer_limits.remembered.retain(|_, spec| spec.customer != *customer);
+            self.withdraw_offers(customer);
+            self.quotas.remove(customer);
+            self.descriptions.remove(customer);
+            self.certificates.forget_customer(customer);
+            self.call_records.remove(&Some(customer.clone()));
+            self.tolls.remove(customer);
+            self.homes.remove(&Some(customer.clone()));
+            self.abandoned.retain(|_, (_, spec)| spec.customer != *customer);
+            self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != customer));
+            self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(customer.clone())));
+            self.lists.take(customer);
+            self.removals.remove(customer);
+        } else if let AccountEvent::CustomerSuspended(suspended) = event {
+            self.removals.extend(suspended.is_removed.then(|| suspended.customer.clone()));
+            self.customer_limits.suspended.insert(suspended.customer.clone());
             // A removal suspends without a reason, so one with a reason is a person's.
             let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
-            let his = self.kept.customers.iter_mut().filter(|kept| kept.partition == suspended.partition);
+            let his = self.kept.customers.iter_mut().filter(|kept| kept.customer == suspended.customer);
             for customer in his.filter(|kept| kept.stage == CustomerStage::Removing) {
                 // A customer who was suspended before has no server that is switched on.
                 customer.servers.iter_mut().for_each(|(id, is_on)| *is_on = suspended.running.contains(id));
@@ -153,65 +153,65 @@ impl Compute {
             }
         } else if let AccountEvent::RoleRemoved(removed) = event {
             self.keep_role(&removed.role);
-        } else if let AccountEvent::PartitionResumed(resumed) = event {
-            self.removals.remove(&resumed.partition);
-            self.drop_removal(&resumed.partition);
-            self.customer_limits.suspended.remove(&resumed.partition);
+        } else if let AccountEvent::CustomerResumed(resumed) = event {
+            self.removals.remove(&resumed.customer);
+            self.drop_removal(&resumed.customer);
+            self.customer_limits.suspended.remove(&resumed.customer);
         }
     }
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn decide_for_partition(
+    pub(in crate::decide::compute) fn decide_for_customer(
         &self,
-        partition: String,
-        asked: PartitionCommand,
+        customer: String,
+        asked: CustomerCommand,
     ) -> Decided {
         match asked {
-            PartitionCommand::Unblock(sources) => self.unblock_for(&partition, sources),
-            PartitionCommand::List { list, networks, seconds, note } => {
-                self.list_for(&partition, list, networks, (seconds, note))
+            CustomerCommand::Unblock(sources) => self.unblock_for(&customer, sources),
+            CustomerCommand::List { list, networks, seconds, note } => {
+                self.list_for(&customer, list, networks, (seconds, note))
             }
-            PartitionCommand::Delist(list, networks) => self.delist_for(&partition, list, networks),
-            PartitionCommand::SetCountries(geo) => self.set_countries_for(&partition, geo),
-            PartitionCommand::Suspend(reason) => self.suspend(partition, Some(reason)),
-            PartitionCommand::Resume => self.resume(partition),
-            PartitionCommand::SetLimits(limits) => self.set_limits(partition, limits),
-            PartitionCommand::Describe(change) => self.describe(partition, change),
-            PartitionCommand::Remove => self.begin_removal(partition, false),
-            PartitionCommand::Purge(None) => self.begin_removal(partition, true),
-            PartitionCommand::Purge(Some(removed_at)) => self.purge_customer(&partition, removed_at),
-            PartitionCommand::Undelete(removed_at, name) => {
-                self.undelete_customer(&partition, removed_at, name)
+            CustomerCommand::Delist(list, networks) => self.delist_for(&customer, list, networks),
+            CustomerCommand::SetCountries(geo) => self.set_countries_for(&customer, geo),
+            CustomerCommand::Suspend(reason) => self.suspend(customer, Some(reason)),
+            CustomerCommand::Resume => self.resume(customer),
+            CustomerCommand::SetLimits(limits) => self.set_limits(customer, limits),
+            CustomerCommand::Describe(change) => self.describe(customer, change),
+            CustomerCommand::Remove => self.begin_removal(customer, false),
+            CustomerCommand::Purge(None) => self.begin_removal(customer, true),
+            CustomerCommand::Purge(Some(removed_at)) => self.purge_customer(&customer, removed_at),
+            CustomerCommand::Undelete(removed_at, name) => {
+                self.undelete_customer(&customer, removed_at, name)
             }
-            PartitionCommand::TakeServer(server) => self.give_server(partition, server),
-            PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
-            PartitionCommand::Equip(wants_copies) => self.equip_first_server(&partition, wants_copies),
+            CustomerCommand::TakeServer(server) => self.give_server(customer, server),
+            CustomerCommand::OfferNetwork(network) => self.offer_network_to(customer, &network),
+            CustomerCommand::Equip(wants_copies) => self.equip_first_server(&customer, wants_copies),
         }
     }
 
     /// Refuses a partition that is no customer's, or in which the caller lacks a privilege.
-    pub(super) fn require_customer(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
-        if !self.model.accounts.has_partition(partition) {
-            return Err(Refused::NotFound("customer", partition.to_owned()));
+    pub(super) fn require_customer(&self, customer: &str, privilege: Privilege) -> Result<(), Refused> {
+        if !self.model.accounts.has_customer(customer) {
+            return Err(Refused::NotFound("customer", customer.to_owned()));
         }
-        self.rights.require_in(partition, privilege)?;
-        if partition == SYSTEM {
+        self.rights.require_in(customer, privilege)?;
+        if customer == SYSTEM {
             return Err(Refused::invalid("partition", SYSTEM, "is the provider's; name a customer"));
         }
         Ok(())
     }
 
-    pub(super) fn require_right_to_manage(&self, partition: &str) -> Result<(), Refused> {
-        self.rights.require(Privilege::PartitionEdit)?;
-        self.require_customer(partition, Privilege::PartitionEdit)
+    pub(super) fn require_right_to_manage(&self, customer: &str) -> Result<(), Refused> {
+        self.rights.require(Privilege::CustomerEdit)?;
+        self.require_customer(customer, Privilege::CustomerEdit)
     }
 
     /// Without a reason this is the first step of a removal.
-    pub(super) fn suspend(&self, partition: String, reason: Option<String>) -> Decided {
-        self.require_right_to_manage(&partition)?;
+    pub(super) fn suspend(&self, customer: String, reason: Option<String>) -> Decided {
+        self.require_right_to_manage(&customer)?;
         reason.iter().try_for_each(|reason| check_text("reason", reason))?;
-        let before = self.model.accounts.suspension(&partition);
+        let before = self.model.accounts.suspension(&customer);
         let is_removed = reason.is_none() || before.is_some_and(|before| before.is_removed);
         let reason =
             reason.filter(|reason| !reason.is_empty()).or(before.map(|before| before.reason.clone()));
@@ -221,17 +221,17 @@ impl Rules<'_> {
             return Ok(Vec::new());
         }
         let runs_at_site = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| !away.is_off);
-        let own = self.compute.servers().filter(|server| server.profile.partition == partition);
+        let own = self.compute.servers().filter(|server| server.profile.customer == customer);
         let on = Vec::from_iter(own.filter(|server| server.is_on || runs_at_site(server)));
         if MAX_STOPPED < on.len() {
-            let detail = format!("{partition} runs more than {MAX_STOPPED} servers; stop some first");
+            let detail = format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::Conflict("list_full", detail));
         }
         let running =
             before.map_or_else(|| on.iter().map(|server| server.id).collect(), |before| before.running.clone());
-        let ended = self.end_sessions_of(&partition);
+        let ended = self.end_sessions_of(&customer);
         let suspended =
-            PartitionSuspended { partition, reason: reason.unwrap_or_default(), running, is_removed };
+            CustomerSuspended { customer, reason: reason.unwrap_or_default(), running, is_removed };
         Ok([suspended.into()]
             .into_iter()
             .chain(on.into_iter().filter(|server| server.is_on).map(|server| self.power(server, false)))
@@ -240,11 +240,11 @@ impl Rules<'_> {
     }
 
     /// Ends the sessions of the users who have no other partition that they may use.
-    fn end_sessions_of(&self, partition: &str) -> Option<Event> {
+    fn end_sessions_of(&self, customer: &str) -> Option<Event> {
         let (accounts, sessions) = (&self.model.accounts, &self.model.sessions);
-        let is_shut = |name: &String| name == partition || accounts.suspension(name).is_some();
+        let is_shut = |name: &String| name == customer || accounts.suspension(name).is_some();
         let is_shut_out =
-            |user: &User| !user.profile.partitions.is_empty() && user.profile.partitions.iter().all(is_shut);
+            |user: &User| !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_shut);
         let open = sessions.open().map(|began| began.session);
         let own =
             open.filter(|id| sessions.user_of(*id).and_then(|id| accounts.user(id)).is_some_and(is_shut_out));
@@ -253,54 +253,54 @@ impl Rules<'_> {
             .then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by: self.actor() }.into())
     }
 
-    fn resume(&self, partition: String) -> Decided {
-        self.require_right_to_manage(&partition)?;
-        let Some(suspension) = self.model.accounts.suspension(&partition) else { return Ok(Vec::new()) };
+    fn resume(&self, customer: String) -> Decided {
+        self.require_right_to_manage(&customer)?;
+        let Some(suspension) = self.model.accounts.suspension(&customer) else { return Ok(Vec::new()) };
         let may_start = |server: &&Server| {
-            server.profile.partition == partition
+            server.profile.customer == customer
                 && self.compute.state_of(server) != ServerPhase::Deleting
                 && self.refuse_if_at_site(server).is_ok()
                 && !server.was_stopped_at_site
         };
         let ran = suspension.running.iter().filter_map(|id| self.compute.server(*id)).filter(may_start);
         let started = Vec::from_iter(ran.map(|server| self.power(server, true)));
-        Ok([vec![PartitionResumed { partition }.into()], started].concat())
+        Ok([vec![CustomerResumed { customer }.into()], started].concat())
     }
 
     pub(in crate::decide::compute) fn refuse_start_while_suspended(
         &self,
         events: &[Event],
     ) -> Result<(), Refused> {
-        let Some(partition) = events.iter().find_map(|event| self.suspension_against(event)) else {
+        let Some(customer) = events.iter().find_map(|event| self.suspension_against(event)) else {
             return Ok(());
         };
-        let detail = format!("{partition} is suspended; run `palisade customer resume {partition}` first");
+        let detail = format!("{customer} is suspended; run `palisade customer resume {customer}` first");
         Err(Refused::Conflict("partition_suspended", detail))
     }
 
     /// The suspended partition in which an event would start a server.
     pub(in crate::decide::compute) fn suspension_against<'e>(&self, event: &'e Event) -> Option<&'e String> {
         let Event::Compute(event) = event else { return None };
-        let partition = if let ComputeEvent::ServerPowerSet(set) = &**event {
-            set.is_on.then_some(&set.subject.partition)
+        let customer = if let ComputeEvent::ServerPowerSet(set) = &**event {
+            set.is_on.then_some(&set.subject.customer)
         } else if let ComputeEvent::ServerAdded(added) = &**event {
-            added.is_on.then_some(&added.profile.partition)
+            added.is_on.then_some(&added.profile.customer)
         } else if let ComputeEvent::ServerChanged(changed) = &**event {
             let is_on = self.compute.server(changed.server).is_some_and(|server| server.is_on);
-            (is_on && changed.before.partition != changed.after.partition).then_some(&changed.after.partition)
+            (is_on && changed.before.customer != changed.after.customer).then_some(&changed.after.customer)
         } else {
             None
         };
-        partition.filter(|partition| self.model.accounts.suspension(partition).is_some())
+        customer.filter(|customer| self.model.accounts.suspension(customer).is_some())
     }
 
     pub(in crate::decide::compute) fn require_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
-        if self.rights.require(Privilege::PartitionEdit).is_err() {
+        if self.rights.require(Privilege::CustomerEdit).is_err() {
             return Err(Refused::Forbidden(
                 "only the provider moves a server to another customer".to_owned(),
             ));
         }
-        self.check_partition(to)
+        self.check_customer(to)
     }
 
     /// Refuses a server with an address in the network of another customer.
@@ -310,21 +310,21 @@ impl Rules<'_> {
         advice: &str,
     ) -> Result<(), Refused> {
         let is_foreign =
-            |network: &&ServerNetwork| ![SYSTEM, &spec.partition].contains(&network.partition.as_str());
+            |network: &&ServerNetwork| ![SYSTEM, &spec.customer].contains(&network.customer.as_str());
         self.compute.networks_of(spec).find(is_foreign).map_or(
             Ok(()),
-            |ServerNetwork { name, partition, .. }| {
+            |ServerNetwork { name, customer, .. }| {
                 let detail =
-                    format!("{} has an address in {name}, a network of {partition}; {advice}", spec.name);
+                    format!("{} has an address in {name}, a network of {customer}; {advice}", spec.name);
                 Err(Refused::Conflict("still_in_use", detail))
             },
         )
     }
 
-    fn give_server(&self, partition: String, id: ServerId) -> Decided {
+    fn give_server(&self, customer: String, id: ServerId) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
-        self.require_right_to_hand_over(&partition)?;
-        if server.profile.partition == partition {
+        self.require_right_to_hand_over(&customer)?;
+        if server.profile.customer == customer {
             return Ok(Vec::new());
         }
         // A copy takes the settings that its server has when it ends.
@@ -332,13 +332,13 @@ impl Rules<'_> {
             !matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
         })?;
         self.refuse_if_at_site(server)?;
-        let mut after = ServerSpec { partition, ..server.profile.clone() };
+        let mut after = ServerSpec { customer, ..server.profile.clone() };
         let advice = "first give it one in a network of the provider, with `palisade server address set`";
         self.refuse_foreign_network(&after, advice)?;
         self.compute.add_limits_for_quotas(&mut after);
         self.add_customers_limits(&mut after, &server.place, None);
         let named = name_all_endpoints(&after);
-        let (removals, lost) = self.leave_names_behind(server, &after.partition);
+        let (removals, lost) = self.leave_names_behind(server, &after.customer);
         let changed = ServerChanged { server: id, after, before: server.profile.clone(), is_live: false };
         // The server's snapshots and backups go with it, and have its keys too.
         let exposed = self.compute.keys_exposed(server.subject(), true, self.now.clock);

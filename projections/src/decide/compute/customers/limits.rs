@@ -19,15 +19,15 @@ const MAX_LIMITED: usize = 1_000;
 impl Compute {
     /// The limits of every server that a customer makes: those of his partition, and those that his
     /// deleted servers had from the provider.
-    pub fn limits_of(&self, partition: &str) -> Limits {
+    pub fn limits_of(&self, customer: &str) -> Limits {
         Limits::default()
-            .and(self.customer_limits.of_partitions.get(partition))
-            .and(self.customer_limits.of_deleted.get(partition))
+            .and(self.customer_limits.of_customers.get(customer))
+            .and(self.customer_limits.of_deleted.get(customer))
     }
 
     /// Whether a server's customer is suspended.
     pub fn is_suspended(&self, server: &Server) -> bool {
-        self.customer_limits.suspended.contains(&server.profile.partition)
+        self.customer_limits.suspended.contains(&server.profile.customer)
     }
 
     /// The seconds that an order of the provider waits for a server to shut down. A longer grace
@@ -35,7 +35,7 @@ impl Compute {
     pub fn grace_for_provider(&self, server: &Server) -> u32 {
         let given = self.customer_limits.of_servers.get(&server.id).map_or(0, |imposed| imposed.grace_seconds);
         let own = server.profile.grace_seconds;
-        if server.profile.partition == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
+        if server.profile.customer == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
     }
 
     /// Lowers a server's limits to these, as far as its engine and its pool can keep them.
@@ -57,8 +57,8 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_limits_imposed(&mut self, imposed: &LimitsImposed) {
-        let LimitsImposed { partition, server, limits, grace_seconds } = imposed;
-        if let Some(of_deleted) = self.customer_limits.of_deleted.get_mut(partition) {
+        let LimitsImposed { customer, server, limits, grace_seconds } = imposed;
+        if let Some(of_deleted) = self.customer_limits.of_deleted.get_mut(customer) {
             for limit in limits {
                 if server.is_none() || !of_deleted.admit(limit) {
                     of_deleted.lift(limit);
@@ -71,7 +71,7 @@ impl Compute {
                 own.grace_seconds = grace_seconds.unwrap_or(own.grace_seconds);
                 &mut own.limits
             }
-            None => self.customer_limits.of_partitions.entry(partition.clone()).or_default(),
+            None => self.customer_limits.of_customers.entry(customer.clone()).or_default(),
         };
         limits.iter().for_each(|limit| own.set(limit));
     }
@@ -89,16 +89,16 @@ impl Compute {
     pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: ServerId) {
         let imposed = self.customer_limits.of_servers.remove(&id).filter(|own| own.limits != Limits::default());
         if let Some((imposed, server)) = imposed.zip(self.servers.get(&id)) {
-            let kept = self.customer_limits.of_deleted.entry(server.profile.partition.clone()).or_default();
+            let kept = self.customer_limits.of_deleted.entry(server.profile.customer.clone()).or_default();
             *kept = imposed.limits.and(Some(kept));
         }
     }
 }
 
 impl Rules<'_> {
-    pub(super) fn set_limits(&self, partition: String, limits: Vec<ServerOption>) -> Decided {
-        self.rights.require(Privilege::PartitionEdit)?;
-        self.require_customer(&partition, Privilege::PartitionEdit)?;
+    pub(super) fn set_limits(&self, customer: String, limits: Vec<ServerOption>) -> Decided {
+        self.rights.require(Privilege::CustomerEdit)?;
+        self.require_customer(&customer, Privilege::CustomerEdit)?;
         if !self.is_provider() || !limits.iter().all(Limits::covers) {
             return Err(Refused::Forbidden("only the provider sets the limits of a customer".to_owned()));
         }
@@ -108,12 +108,12 @@ impl Rules<'_> {
             self.compute.tighten(&mut after, &server.place, Limits::among(&limits).options());
             (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into())
         };
-        let own = self.compute.servers().filter(|server| server.profile.partition == partition);
+        let own = self.compute.servers().filter(|server| server.profile.customer == customer);
         let changed: Vec<Event> = own.filter_map(lowered).collect();
         if MAX_LIMITED < changed.len() {
             return Err(Refused::Full("servers that get new limits at once", MAX_LIMITED));
         }
-        Ok([vec![LimitsImposed { partition, server: None, limits, grace_seconds: None }.into()], changed]
+        Ok([vec![LimitsImposed { customer, server: None, limits, grace_seconds: None }.into()], changed]
             .concat())
     }
 
@@ -121,15 +121,15 @@ impl Rules<'_> {
     /// a customer's server.
     pub(in crate::decide::compute) fn limits_imposed_event(
         &self,
-        (server, partition): (ServerId, &str),
+        (server, customer): (ServerId, &str),
         options: &[ServerOption],
         grace_seconds: Option<u32>,
     ) -> Option<Event> {
         let limits = Vec::from_iter(options.iter().filter(|option| Limits::covers(option)).cloned());
         let grace_seconds = grace_seconds.filter(|seconds| DEFAULT_GRACE < *seconds);
-        let is_recorded = self.is_provider() && partition != SYSTEM;
+        let is_recorded = self.is_provider() && customer != SYSTEM;
         (is_recorded && (!limits.is_empty() || grace_seconds.is_some())).then(|| {
-            LimitsImposed { partition: partition.to_owned(), server: Some(server), limits, grace_seconds }.into()
+            LimitsImposed { customer: customer.to_owned(), server: Some(server), limits, grace_seconds }.into()
         })
     }
 
@@ -142,13 +142,13 @@ impl Rules<'_> {
         original: Option<ServerId>,
     ) {
         let limits = if self.is_provider() {
-            let mut of_partition =
-                Limits::default().and(self.compute.customer_limits.of_partitions.get(&spec.partition));
-            spec.options.iter().for_each(|named| of_partition.lift(named));
-            of_partition
+            let mut of_customer =
+                Limits::default().and(self.compute.customer_limits.of_customers.get(&spec.customer));
+            spec.options.iter().for_each(|named| of_customer.lift(named));
+            of_customer
         } else {
             let imposed = original.and_then(|id| self.compute.customer_limits.of_servers.get(&id));
-            self.compute.limits_of(&spec.partition).and(imposed.map(|imposed| &imposed.limits))
+            self.compute.limits_of(&spec.customer).and(imposed.map(|imposed| &imposed.limits))
         };
         self.compute.tighten(spec, place, limits.options());
     }

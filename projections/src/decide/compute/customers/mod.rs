@@ -5,7 +5,7 @@ mod description;
 pub(super) mod first_server;
 pub(super) mod lifecycle;
 mod limits;
-pub(super) mod partition_lists;
+pub(super) mod customer_lists;
 pub(super) mod quotas;
 pub(super) mod removal;
 mod tasks;

@@ -55,40 +55,40 @@ pub(super) fn taken_by(spec: &ServerSpec, resource: Resource) -> u64 {
 
 impl Compute {
     /// The quota that the provider has set for a partition.
-    pub fn own_quota(&self, partition: &str, resource: Resource) -> Option<u64> {
-        self.quotas.get(partition)?.get(&resource).copied()
+    pub fn own_quota(&self, customer: &str, resource: Resource) -> Option<u64> {
+        self.quotas.get(customer)?.get(&resource).copied()
     }
 
     /// A partition's quota; `None` for the partition system, which has none.
-    pub fn quota(&self, partition: &str, resource: Resource) -> Option<u64> {
-        let has_share = resource == Resource::Memory && self.customer_limits.with_share.contains(partition);
+    pub fn quota(&self, customer: &str, resource: Resource) -> Option<u64> {
+        let has_share = resource == Resource::Memory && self.customer_limits.with_share.contains(customer);
         let of_hosts =
             self.engine_hosts().filter(|_| has_share).filter_map(|host| self.bookable_memory(host));
         let share = of_hosts.reduce(u64::saturating_add).map_or(u64::MAX, |all| all / MEMORY_SHARE_DIVISOR);
-        (partition != SYSTEM)
-            .then(|| self.own_quota(partition, resource).unwrap_or(default_quota(resource).min(share)))
+        (customer != SYSTEM)
+            .then(|| self.own_quota(customer, resource).unwrap_or(default_quota(resource).min(share)))
     }
 
     /// How much of a resource a partition uses.
-    pub fn amount_used(&self, accounts: &Accounts, partition: &str, resource: Resource) -> u64 {
+    pub fn amount_used(&self, accounts: &Accounts, customer: &str, resource: Resource) -> u64 {
         match resource {
             Resource::Users => {
-                let names_it = |names: &[String]| names.iter().any(|name| name == partition);
-                accounts.users().filter(|user| names_it(&user.profile.partitions)).count() as u64
+                let names_it = |names: &[String]| names.iter().any(|name| name == customer);
+                accounts.users().filter(|user| names_it(&user.profile.customers)).count() as u64
             }
-            Resource::Roles => accounts.roles().filter(|role| role.partition == partition).count() as u64,
+            Resource::Roles => accounts.roles().filter(|role| role.customer == customer).count() as u64,
             Resource::Servers | Resource::Memory | Resource::Cpus | Resource::Disk | Resource::Addresses => {
-                self.used_by_servers(partition, resource)
+                self.used_by_servers(customer, resource)
             }
         }
     }
 
     /// What a partition's servers take, with their snapshots and the test boots that it has asked for.
-    pub(super) fn used_by_servers(&self, partition: &str, resource: Resource) -> u64 {
-        let own = self.servers().filter(|server| server.profile.partition == partition);
+    pub(super) fn used_by_servers(&self, customer: &str, resource: Resource) -> u64 {
+        let own = self.servers().filter(|server| server.profile.customer == customer);
         let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
         let checks =
-            self.charged_restore_tests().filter(|(job, _)| is_taken_by_checks && job.is_of_partition(partition));
+            self.charged_restore_tests().filter(|(job, _)| is_taken_by_checks && job.is_of_customer(customer));
         own.map(|server| self.taken_by_server(server.id, &server.profile, resource))
             .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)
@@ -103,9 +103,9 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_quotas_set(
         &mut self,
-        QuotasSet { partition, quotas }: &QuotasSet,
+        QuotasSet { customer, quotas }: &QuotasSet,
     ) {
-        let own = self.quotas.entry(partition.clone()).or_default();
+        let own = self.quotas.entry(customer.clone()).or_default();
         for (resource, amount) in quotas {
             own.remove(resource);
             own.extend(amount.map(|amount| (*resource, amount)));
@@ -121,7 +121,7 @@ impl Compute {
         ];
         let is_missing = |(resource, limit): &(Resource, ServerOption)| {
             spec.engine == EngineKind::Lxc
-                && self.own_quota(&spec.partition, *resource).is_some()
+                && self.own_quota(&spec.customer, *resource).is_some()
                 && spec.options.iter().all(|option| option.name() != limit.name())
         };
         limits.into_iter().filter(is_missing).map(|(_, limit)| limit).collect()
@@ -136,21 +136,21 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_quotas(
         &self,
-        partition: String,
+        customer: String,
         wanted: Vec<(Resource, Option<u64>)>,
     ) -> Decided {
-        self.rights.require(Privilege::PartitionEdit)?;
+        self.rights.require(Privilege::CustomerEdit)?;
         if !self.is_provider() {
             return Err(Refused::Forbidden("only the provider sets quotas".to_owned()));
         }
-        self.check_partition(&partition)?;
-        if partition == SYSTEM {
+        self.check_customer(&customer)?;
+        if customer == SYSTEM {
             return Err(Refused::invalid("partition", SYSTEM, "has no quotas; name a customer"));
         }
         let last_of = |resource| wanted.iter().rfind(|(named, _)| *named == resource).copied();
         let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
-        quotas.retain(|(resource, amount)| self.compute.own_quota(&partition, *resource) != *amount);
-        Ok(Vec::from_iter((!quotas.is_empty()).then(|| QuotasSet { partition, quotas }.into())))
+        quotas.retain(|(resource, amount)| self.compute.own_quota(&customer, *resource) != *amount);
+        Ok(Vec::from_iter((!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into())))
     }
 
     /// Refuses a new or changed server that takes its partition past a quota. A partition that is
@@ -164,13 +164,13 @@ impl Rules<'_> {
         let was_missing = before.map(|before| self.compute.missing_limits(before)).unwrap_or_default();
         if let Some(limit) = self.compute.missing_limits(after).iter().find(|new| !was_missing.contains(new))
         {
-            let advice = format!("would be no limit, but {} has a quota; give an amount", after.partition);
+            let advice = format!("would be no limit, but {} has a quota; give an amount", after.customer);
             return Err(Refused::invalid(limit.name(), "0", advice));
         }
         Resource::ALL.into_iter().try_for_each(|resource| {
             let taken = |spec| self.compute.taken_by_server(id, spec, resource);
             self.check_growth(
-                &after.partition,
+                &after.customer,
                 resource,
                 taken(after).saturating_sub(before.map_or(0, taken)),
             )
@@ -179,12 +179,12 @@ impl Rules<'_> {
 
     /// The default share of memory binds only what a customer asks for himself. So it keeps no
     /// provider from restoring his servers on the one host that is left.
-    pub(super) fn check_growth(&self, partition: &str, resource: Resource, more: u64) -> Result<(), Refused> {
-        let quota = self.compute.quota(partition, resource).map(|quota| match self.is_provider() {
-            true => self.compute.own_quota(partition, resource).unwrap_or(default_quota(resource)),
+    pub(super) fn check_growth(&self, customer: &str, resource: Resource, more: u64) -> Result<(), Refused> {
+        let quota = self.compute.quota(customer, resource).map(|quota| match self.is_provider() {
+            true => self.compute.own_quota(customer, resource).unwrap_or(default_quota(resource)),
             false => quota,
         });
-        check_growth(self.model, (partition, resource, quota), more)
+        check_growth(self.model, (customer, resource, quota), more)
     }
 }
 
@@ -194,18 +194,18 @@ pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -
         let Event::Account(event) = event else { continue };
         let (resource, before, after): (_, &[String], &[String]) =
             if let AccountEvent::UserCreated(created) = &**event {
-                (Resource::Users, &[], &created.profile.partitions)
+                (Resource::Users, &[], &created.profile.customers)
             } else if let AccountEvent::UserChanged(changed) = &**event {
-                (Resource::Users, &changed.before.partitions, &changed.after.partitions)
+                (Resource::Users, &changed.before.customers, &changed.after.customers)
             } else if let AccountEvent::RoleDefined(defined) = &**event {
-                let before = defined.before.as_ref().map(|role| std::slice::from_ref(&role.partition));
-                (Resource::Roles, before.unwrap_or_default(), std::slice::from_ref(&defined.role.partition))
+                let before = defined.before.as_ref().map(|role| std::slice::from_ref(&role.customer));
+                (Resource::Roles, before.unwrap_or_default(), std::slice::from_ref(&defined.role.customer))
             } else {
                 continue;
             };
-        let mut joined = after.iter().filter(|partition| !before.contains(partition));
-        joined.try_for_each(|partition| {
-            check_growth(model, (partition, resource, model.compute.quota(partition, resource)), 1)
+        let mut joined = after.iter().filter(|customer| !before.contains(customer));
+        joined.try_for_each(|customer| {
+            check_growth(model, (customer, resource, model.compute.quota(customer, resource)), 1)
         })?;
     }
     Ok(())
@@ -213,19 +213,19 @@ pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -
 
 fn check_growth(
     model: &Model,
-    (partition, resource, quota): (&str, Resource, Option<u64>),
+    (customer, resource, quota): (&str, Resource, Option<u64>),
     more: u64,
 ) -> Result<(), Refused> {
     let Some(quota) = quota.filter(|_| 0 < more) else { return Ok(()) };
-    let used = model.compute.amount_used(&model.accounts, partition, resource);
+    let used = model.compute.amount_used(&model.accounts, customer, resource);
     if used.saturating_add(more) <= quota {
         return Ok(());
     }
     let [quota, used, more] = [quota, used, more].map(|amount| amount_text(resource, amount));
     let name = resource.name();
     let detail = format!(
-        "the quota of {partition} for {name} is {quota}; it uses {used}, and this needs {more} more. \
-         The provider raises it with `palisade customer set {partition} --{name}`"
+        "the quota of {customer} for {name} is {quota}; it uses {used}, and this needs {more} more. \
+         The provider raises it with `palisade customer set {customer} --{name}`"
     );
     Err(Refused::Conflict("quota_exceeded", detail))
 }

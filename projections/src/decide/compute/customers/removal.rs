@@ -1,8 +1,8 @@
 //! The rules that remove a customer step by step, and that bring him back while his data is kept.
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, PartitionKept,
-    PartitionPurged, PartitionRemoved, PartitionSuspended, PartitionUndeleted, RecoveryPoint, Privilege, Profile,
+    AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, CustomerKept,
+    CustomerPurged, CustomerRemoved, CustomerSuspended, CustomerUndeleted, RecoveryPoint, Privilege, Profile,
     PurgeCause, Role, RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved,
     ServerNetwork,
 };
@@ -23,12 +23,12 @@ const MAX_REMOVED_COPIES: usize = 256;
 const MAX_KEPT_CUSTOMERS: usize = 1_024;
 
 /// The event that lets the removal of a partition be undone, unless it is kept already.
-pub(in crate::decide) fn keep_partition(
+pub(in crate::decide) fn keep_customer(
     model: &Model,
-    partition: &str,
+    customer: &str,
     now: Timestamp,
 ) -> Result<Option<Event>, Refused> {
-    if model.compute.removal_of(partition).is_some() {
+    if model.compute.removal_of(customer).is_some() {
         return Ok(None);
     }
     if MAX_KEPT_CUSTOMERS <= model.compute.kept_customers().count() {
@@ -39,43 +39,43 @@ pub(in crate::decide) fn keep_partition(
         return Err(Refused::Conflict("list_full", detail));
     }
     let own =
-        model.accounts.users().filter(|user| user.profile.partitions.iter().any(|own| own == partition));
+        model.accounts.users().filter(|user| user.profile.customers.iter().any(|own| own == customer));
     let users = own.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
-    let users = users.take(PartitionKept::MAX_USERS).collect();
-    Ok(Some(PartitionKept { partition: partition.to_owned(), until: now.after(KEPT_FOR), users }.into()))
+    let users = users.take(CustomerKept::MAX_USERS).collect();
+    Ok(Some(CustomerKept { customer: customer.to_owned(), until: now.after(KEPT_FOR), users }.into()))
 }
 
 impl<'a> Rules<'a> {
     fn require_all_of_a_customer(&self) -> Result<(), Refused> {
         use Privilege::{
-            PartitionEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, ServerEdit,
+            CustomerEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, ServerEdit,
         };
-        let needed = [PartitionEdit, ServerEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
+        let needed = [CustomerEdit, ServerEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
         needed.into_iter().try_for_each(|privilege| self.rights.require(privilege))
     }
 
-    pub(super) fn begin_removal(&self, partition: String, is_purged: bool) -> Decided {
-        self.require_right_to_manage(&partition)?;
+    pub(super) fn begin_removal(&self, customer: String, is_purged: bool) -> Decided {
+        self.require_right_to_manage(&customer)?;
         self.require_all_of_a_customer()?;
         let mut sources = self.compute.sites().filter_map(|state| state.site.policy());
-        if sources.any(|customer_limits| customer_limits.partition == partition) {
-            return Err(Refused::InUse(partition, "sites"));
+        if sources.any(|customer_limits| customer_limits.customer == customer) {
+            return Err(Refused::InUse(customer, "sites"));
         }
-        let keeping = match (is_purged, self.compute.removal_of(&partition)) {
+        let keeping = match (is_purged, self.compute.removal_of(&customer)) {
             (true, kept) => kept.map(|kept| purged(kept, PurgeCause::Asked)),
             // A removal that erases has begun, and nothing can be promised any more.
-            (false, _) if self.compute.removals.contains(&partition) => None,
-            (false, _) => keep_partition(self.model, &partition, self.now.clock)?,
+            (false, _) if self.compute.removals.contains(&customer) => None,
+            (false, _) => keep_customer(self.model, &customer, self.now.clock)?,
         };
-        Ok(keeping.into_iter().chain(self.suspend(partition, None)?).collect())
+        Ok(keeping.into_iter().chain(self.suspend(customer, None)?).collect())
     }
 
     /// The next step in the removal of a partition.
     pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
-        self.compute.removals.iter().find_map(|partition| {
+        self.compute.removals.iter().find_map(|customer| {
             let Contents { servers, copies, jobs, networks, users, roles, tokens } =
-                self.compute.contents(&self.model.accounts, partition, self.now.clock);
-            let is_purged = self.compute.removal_of(partition).is_none();
+                self.compute.contents(&self.model.accounts, customer, self.now.clock);
+            let is_purged = self.compute.removal_of(customer).is_none();
             if !jobs.is_empty() {
                 return jobs.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
             }
@@ -83,7 +83,7 @@ impl<'a> Rules<'a> {
                 return servers.iter().find_map(|server| self.delete(server.id, is_purged).ok());
             }
             let mut kept =
-                self.compute.kept_servers().filter(|kept| kept.server.profile.partition == *partition);
+                self.compute.kept_servers().filter(|kept| kept.server.profile.customer == *customer);
             if let Some(kept) = kept.next().filter(|_| is_purged) {
                 return self.purge(kept, PurgeCause::Asked).ok();
             }
@@ -94,14 +94,14 @@ impl<'a> Rules<'a> {
                 return self.remove_network(&network.name).ok();
             }
             let wanted: AccountEvent = if let Some(user) = users.first() {
-                without_partition(user, partition)
+                without_customer(user, customer)
             } else if let Some(token) = tokens.first() {
                 let user = self.model.accounts.user(token.user)?.person();
                 ApiTokensRevoked { user, tokens: vec![token.id] }.into()
             } else if let Some(role) = roles.first() {
                 RoleRemoved { role: Role::clone(role) }.into()
             } else {
-                PartitionRemoved { partition: partition.clone() }.into()
+                CustomerRemoved { customer: customer.clone() }.into()
             };
             self.change_accounts(wanted).ok()
         })
@@ -119,7 +119,7 @@ impl<'a> Rules<'a> {
 
     fn removed_customer(&self, name: &str, removed_at: Timestamp) -> Result<&'a KeptCustomer, Refused> {
         self.require_all_of_a_customer()?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         let is_meant = |own: &&KeptCustomer| {
             own.name == name && own.removed_at == removed_at && own.stage != CustomerStage::Purging
         };
@@ -141,22 +141,22 @@ impl<'a> Rules<'a> {
         removed_at: Timestamp,
         new: Option<String>,
     ) -> Decided {
-        let partition = new.unwrap_or_else(|| name.to_owned());
+        let customer_name = new.unwrap_or_else(|| name.to_owned());
         let customer = self.removed_customer(name, removed_at)?;
-        if self.model.accounts.has_partition(&partition) {
+        if self.model.accounts.has_customer(&customer_name) {
             let detail = format!(
-                "there is another customer {partition} now; bring this one back with `--as NEW-NAME`"
+                "there is another customer {customer_name} now; bring this one back with `--as NEW-NAME`"
             );
             return Err(Refused::Conflict("already_exists", detail));
         }
         let created =
-            self.model.accounts.new_partition(&self.model.sessions, partition.clone(), self.now.clock)?;
+            self.model.accounts.new_customer(&self.model.sessions, customer_name.clone(), self.now.clock)?;
         let suspended = customer.suspension.clone().map(|reason| {
             let running = customer.servers.iter().filter(|(_, ran)| **ran).map(|(id, _)| *id).collect();
-            PartitionSuspended { partition: partition.clone(), reason, running, is_removed: false }.into()
+            CustomerSuspended { customer: customer_name.clone(), reason, running, is_removed: false }.into()
         });
-        let unblocked = self.unblock_again(&partition, customer);
-        let undeleted = PartitionUndeleted { partition, removed_at, is_complete: false }.into();
+        let unblocked = self.unblock_again(&customer_name, customer);
+        let undeleted = CustomerUndeleted { customer: customer_name, removed_at, is_complete: false }.into();
         Ok(created.into_iter().chain([undeleted]).chain(suspended).chain(unblocked).collect())
     }
 
@@ -178,15 +178,15 @@ impl<'a> Rules<'a> {
     /// What is back already is refused a second time, and so is what another customer has got
     /// meanwhile. A server that is refused stays among the deleted ones.
     fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
-        let (partition, removed_at) = (&customer.partition, customer.removed_at);
+        let (customer_name, removed_at) = (&customer.customer, customer.removed_at);
         let network = |kept: &KeptNetwork| {
             let KeptNetwork { network, services, mut policy, routing, fence, reaches } = kept.clone();
-            policy.open_to.retain(|other| self.model.accounts.partition_since(other) < removed_at);
-            policy.open_to.retain(|other| self.model.accounts.has_partition(other));
+            policy.open_to.retain(|other| self.model.accounts.customer_since(other) < removed_at);
+            policy.open_to.retain(|other| self.model.accounts.has_customer(other));
             let fenced = fence.map(|fence| NetworkFenceSet { name: network.name.clone(), fence }.into());
             let name = network.name.clone();
             let opened = (!reaches.is_empty()).then(|| NetworkReachSet { name, reaches }.into());
-            let network = ServerNetwork { partition: partition.clone(), ..network };
+            let network = ServerNetwork { customer: customer_name.clone(), ..network };
             let mut events = self.define_network(network, services, policy, routing).ok()?;
             events.extend(fenced);
             events.extend(opened);
@@ -194,10 +194,10 @@ impl<'a> Rules<'a> {
         };
         let role = |role: &Role| {
             self.model.accounts.role(&role.name).is_none().then_some(())?;
-            let role = Role { partition: partition.clone(), ..role.clone() };
+            let role = Role { customer: customer_name.clone(), ..role.clone() };
             self.change_accounts(RoleDefined { role, before: None }).ok()
         };
-        let is_suspended = self.model.accounts.suspension(partition).is_some();
+        let is_suspended = self.model.accounts.suspension(customer_name).is_some();
         let server = |(id, is_on): (&_, &bool)| {
             self.compute.kept_server(*id).filter(|kept| !kept.is_of_two_clusters)?;
             self.undelete(*id, None, Some(*is_on && !is_suspended)).ok()
@@ -206,10 +206,10 @@ impl<'a> Rules<'a> {
             .or_else(|| customer.servers.iter().find_map(server))
             .or_else(|| customer.jobs.iter().find_map(|job| self.add_job_again(job, customer)))
             .or_else(|| customer.roles.iter().find_map(role))
-            .or_else(|| customer.users.iter().find_map(|user| self.add_user_again(user, partition)))
+            .or_else(|| customer.users.iter().find_map(|user| self.add_user_again(user, customer_name)))
             .unwrap_or_else(|| {
                 vec![
-                    PartitionUndeleted { partition: partition.clone(), removed_at, is_complete: true }.into(),
+                    CustomerUndeleted { customer: customer_name.clone(), removed_at, is_complete: true }.into(),
                 ]
             })
     }
@@ -217,13 +217,13 @@ impl<'a> Rules<'a> {
     fn add_job_again(
         &self,
         job: &KeptJob,
-        KeptCustomer { name, partition, .. }: &KeptCustomer,
+        KeptCustomer { name, customer, .. }: &KeptCustomer,
     ) -> Option<Vec<Event>> {
         let old = &job.schedule.name;
         let name =
-            old.strip_prefix(name.as_str()).map_or_else(|| old.clone(), |rest| format!("{partition}{rest}"));
+            old.strip_prefix(name.as_str()).map_or_else(|| old.clone(), |rest| format!("{customer}{rest}"));
         let schedule =
-            Schedule { name, selection: Selection::Partition(partition.clone()), ..job.schedule.clone() };
+            Schedule { name, selection: Selection::Customer(customer.clone()), ..job.schedule.clone() };
         if job.follows_defaults {
             return self.add_following_job(schedule).ok();
         }
@@ -241,19 +241,19 @@ impl<'a> Rules<'a> {
     fn add_user_again(
         &self,
         KeptUser { user, profile }: &KeptUser,
-        partition: &String,
+        customer: &String,
     ) -> Option<Vec<Event>> {
         let accounts = &self.model.accounts;
         let Some(present) = accounts.user(*user) else {
             accounts.user_by_email(&profile.email).is_none().then_some(())?;
-            (profile.partitions.len() == 1).then_some(())?;
-            let profile = Profile { partitions: vec![partition.clone()], ..profile.clone() };
+            (profile.customers.len() == 1).then_some(())?;
+            let profile = Profile { customers: vec![customer.clone()], ..profile.clone() };
             let user = UserId::new(self.unique_bytes(b"user"));
             return self.change_accounts(UserCreated { user, profile, password: None, link: None }).ok();
         };
         let (before, mut after) = (Box::new(present.profile.clone()), Box::new(present.profile.clone()));
-        (!after.partitions.is_empty() && !after.partitions.contains(partition)).then_some(())?;
-        after.partitions.push(partition.clone());
+        (!after.customers.is_empty() && !after.customers.contains(customer)).then_some(())?;
+        after.customers.push(customer.clone());
         self.change_accounts(UserChanged { user: *user, before, after })
             .ok()
             .filter(|events| !events.is_empty())
@@ -261,14 +261,14 @@ impl<'a> Rules<'a> {
 }
 
 fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
-    PartitionPurged { former: customer.name.clone(), removed_at: customer.removed_at, cause }.into()
+    CustomerPurged { former: customer.name.clone(), removed_at: customer.removed_at, cause }.into()
 }
 
 /// Removes a user who has no other partition, and else takes this one away.
-fn without_partition(user: &User, partition: &str) -> AccountEvent {
+fn without_customer(user: &User, customer: &str) -> AccountEvent {
     let mut after = Box::new(user.profile.clone());
-    after.partitions.retain(|own| own != partition);
-    if after.partitions.is_empty() {
+    after.customers.retain(|own| own != customer);
+    if after.customers.is_empty() {
         return UserRemoved { user: user.person() }.into();
     }
     UserChanged { user: user.id, before: Box::new(user.profile.clone()), after }.into()

@@ -18,8 +18,8 @@ const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_JOBS / 8 * 7;
 const MAX_CHECKS: usize = 2;
 
 impl Job {
-    pub(in crate::decide::compute) fn is_of_partition(&self, partition: &str) -> bool {
-        self.subject.as_ref().is_some_and(|subject| subject.partition == partition)
+    pub(in crate::decide::compute) fn is_of_customer(&self, customer: &str) -> bool {
+        self.subject.as_ref().is_some_and(|subject| subject.customer == customer)
     }
 }
 
@@ -38,15 +38,15 @@ impl Rules<'_> {
         &self,
         subject: Option<&Subject>,
     ) -> Result<(), Refused> {
-        let Some(Subject { partition, .. }) = subject.filter(|_| !self.is_provider()) else { return Ok(()) };
+        let Some(Subject { customer, .. }) = subject.filter(|_| !self.is_provider()) else { return Ok(()) };
         let most = match self.compute.open.len() {
             open if open < MAX_OPEN_JOBS / 2 => MAX_TASKS,
             open if open < MAX_OPEN_FOR_CUSTOMERS => MAX_TASKS_WHEN_CROWDED,
             _ => 0,
         };
-        let own = self.compute.open_jobs().filter(|job| job.is_of_partition(partition)).count();
+        let own = self.compute.open_jobs().filter(|job| job.is_of_customer(customer)).count();
         let detail =
-            format!("{partition} has {own} tasks at work, and may have {most} now; wait for their end");
+            format!("{customer} has {own} tasks at work, and may have {most} now; wait for their end");
         if own < most { Ok(()) } else { Err(Refused::Conflict("quota_exceeded", detail)) }
     }
 
@@ -71,9 +71,9 @@ impl Rules<'_> {
         if self.is_provider() {
             return Ok(());
         }
-        let Subject { name, partition, .. } = self.compute.subject_of(point);
+        let Subject { name, customer, .. } = self.compute.subject_of(point);
         let is_own =
-            |job: &&Job| matches!(job.work, JobKind::RestoreTest { .. }) && job.is_of_partition(&partition);
+            |job: &&Job| matches!(job.work, JobKind::RestoreTest { .. }) && job.is_of_customer(&customer);
         let own = Vec::from_iter(self.compute.open_jobs().filter(is_own));
         if MAX_CHECKS <= own.len() || own.iter().any(|job| job.server() == Some(point.server)) {
             let detail = format!(
@@ -83,7 +83,7 @@ impl Rules<'_> {
             return Err(Refused::Conflict("vps_busy", detail));
         }
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
-            self.check_growth(&partition, resource, taken_by(&point.profile, resource))?;
+            self.check_growth(&customer, resource, taken_by(&point.profile, resource))?;
         }
         let there = self.compute.charged_restore_tests().filter(|(job, _)| job.at.host == place.host);
         let memory =

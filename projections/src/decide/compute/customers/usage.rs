@@ -20,8 +20,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_billing_zone(&self, typed: &str) -> Decided {
-        self.rights.require(Privilege::PartitionEdit)?;
-        self.require_all_partitions()?;
+        self.rights.require(Privilege::CustomerEdit)?;
+        self.require_all_customers()?;
         let advice = "is not a time zone; use a name such as Europe/Berlin";
         let name = Calendar::named(typed).ok_or_else(|| Refused::invalid("time_zone", typed, advice))?.name();
         let is_new = name != self.compute.usage.calendar().name();

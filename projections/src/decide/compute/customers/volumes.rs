@@ -34,7 +34,7 @@ impl Compute {
     /// than a small pool, and then reserves nothing there. A restore brings an existing server
     /// back, which a limit might stop.
     pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut ServerSpec, work: &JobKind) {
-        let needs_limit = spec.partition != SYSTEM
+        let needs_limit = spec.customer != SYSTEM
             && spec.engine == EngineKind::Lxc
             && ServerOption::disk_bytes(&spec.options).is_none();
         if !needs_limit || !self.has(Feature::ReservedRoom) {
@@ -61,15 +61,15 @@ impl Compute {
     /// Whether the log should record that a server's volume has this size.
     pub fn is_size_unrecorded(&self, server: &Server, bytes: u64) -> bool {
         let known = self.disk_of(server.id, &server.profile);
-        server.profile.partition != SYSTEM
+        server.profile.customer != SYSTEM
             && known / TOLERANCE_DIVISOR < known.abs_diff(counted(&server.profile, bytes))
     }
 
     /// The request that measures what a job's current step makes, if a quota depends on it. Its
     /// answer is the step's output.
     pub fn measurement_for(&self, job: &Job) -> Option<EngineRequest> {
-        let server = self.server(job.server()?).filter(|server| server.profile.partition != SYSTEM)?;
-        let has_quota = self.own_quota(&server.profile.partition, Resource::Disk).is_some();
+        let server = self.server(job.server()?).filter(|server| server.profile.customer != SYSTEM)?;
+        let has_quota = self.own_quota(&server.profile.customer, Resource::Disk).is_some();
         let step = job.step()?;
         if job.creates_server() && matches!(step, Step::MakeVolume | Step::Receive) {
             let has_old_data = !matches!(job.work, JobKind::Create { .. });
@@ -84,13 +84,13 @@ impl Compute {
     pub fn import_limit(&self, job: &Job) -> Option<u64> {
         let spec = job.profile.as_ref()?;
         let disk = ServerOption::disk_bytes(&spec.options).copied();
-        if spec.partition == SYSTEM {
+        if spec.customer == SYSTEM {
             return disk.filter(|bytes| *bytes > 0);
         }
         disk.or_else(|| {
-            let room = self.own_quota(&spec.partition, Resource::Disk)?;
+            let room = self.own_quota(&spec.customer, Resource::Disk)?;
             Some(
-                room.saturating_sub(self.used_by_servers(&spec.partition, Resource::Disk))
+                room.saturating_sub(self.used_by_servers(&spec.customer, Resource::Disk))
                     + taken_by(spec, Resource::Disk),
             )
         })
@@ -161,7 +161,7 @@ impl Rules<'_> {
             let (size, why) = (format_bytes(*bytes), Rejection::from(refused));
             Problem::new(ProblemCode::NoSpace, format!("the {what} has {size}, and {why}"))
         };
-        self.check_growth(&server.profile.partition, Resource::Disk, more).map_err(too_large).map(|()| output)
+        self.check_growth(&server.profile.customer, Resource::Disk, more).map_err(too_large).map(|()| output)
     }
 
     /// The event that records a size which a step has measured.
@@ -177,15 +177,15 @@ impl Rules<'_> {
 
     /// Refuses a customer's snapshot if his quota has no room at all. Its size is known only later.
     pub(in crate::decide::compute) fn require_quota_for_snapshot(&self, server: &Server) -> Result<(), Refused> {
-        let partition = &server.profile.partition;
-        let quota = self.compute.quota(partition, Resource::Disk).filter(|_| !self.is_provider());
-        match quota.filter(|quota| *quota <= self.compute.used_by_servers(partition, Resource::Disk)) {
+        let customer = &server.profile.customer;
+        let quota = self.compute.quota(customer, Resource::Disk).filter(|_| !self.is_provider());
+        match quota.filter(|quota| *quota <= self.compute.used_by_servers(customer, Resource::Disk)) {
             None => Ok(()),
             Some(quota) => Err(Refused::Conflict(
                 "quota_exceeded",
                 format!(
-                    "disks and snapshots fill the quota of {partition} for disk, {}, and this needs a further \
-                     snapshot. Remove one, or the provider raises it with `palisade customer set {partition} --disk`",
+                    "disks and snapshots fill the quota of {customer} for disk, {}, and this needs a further \
+                     snapshot. Remove one, or the provider raises it with `palisade customer set {customer} --disk`",
                     format_bytes(quota)
                 ),
             )),
@@ -202,10 +202,10 @@ impl Rules<'_> {
         };
         let is_other = |job: &Job| {
             job.work == JobKind::Import
-                && job.is_of_partition(&spec.partition)
+                && job.is_of_customer(&spec.customer)
                 && job.profile.as_ref().is_some_and(is_unsized)
         };
-        let has_quota = self.compute.own_quota(&spec.partition, Resource::Disk).is_some();
+        let has_quota = self.compute.own_quota(&spec.customer, Resource::Disk).is_some();
         if has_quota && is_unsized(spec) && self.compute.open_jobs().any(is_other) {
             let detail = "another machine without a size is being imported; wait for it, or add --disk SIZE";
             return Err(Refused::Conflict("vps_busy", detail.to_owned()));

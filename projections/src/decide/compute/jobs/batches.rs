@@ -64,7 +64,7 @@ impl Batch {
     /// only his own batches.
     pub fn is_shown_to(&self, rights: &Rights) -> bool {
         (rights.reaches(SYSTEM) || rights.user == self.order.user)
-            && self.subjects.iter().all(|subject| rights.reaches(&subject.partition))
+            && self.subjects.iter().all(|subject| rights.reaches(&subject.customer))
     }
 }
 
@@ -113,7 +113,7 @@ impl Rules<'_> {
         }
         servers.iter().try_for_each(|id| self.server(*id, privilege_for(work.action)).map(drop))?;
         self.check_batch_work(work)?;
-        let is_own = |batch: &&Batch| batch.subjects.iter().all(|own| self.rights.reaches(&own.partition));
+        let is_own = |batch: &&Batch| batch.subjects.iter().all(|own| self.rights.reaches(&own.customer));
         let open = || self.compute.open_batches();
         let has_room = match self.is_provider() {
             true => open().count() < MAX_OPEN_BATCHES,

@@ -25,7 +25,7 @@ use crate::decide::{Refused, Rejection, SYSTEM};
 impl Rules<'_> {
     pub(in crate::decide::compute) fn cancel(&self, id: JobId) -> Decided {
         let reaches = |job: &&Job| {
-            self.rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
+            self.rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
         };
         let job =
             self.compute.job(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
@@ -188,7 +188,7 @@ impl Rules<'_> {
             if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
                 card.mac = mac;
                 mac_held_by = mac_held_by.or(holder.map(|holder| {
-                    let is_own = holder.profile.partition == server.profile.partition;
+                    let is_own = holder.profile.customer == server.profile.customer;
                     if is_own { holder.profile.name.clone() } else { "another customer's server".to_owned() }
                 }));
             }

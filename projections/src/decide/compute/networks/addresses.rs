@@ -86,7 +86,7 @@ impl<'a> Rules<'a> {
             (None, address) => address.is_some_and(|address| network.range.contains(&address)),
         };
         let own = self.compute.networks_of(&server.profile).find(is_meant).map(|network| network.name.as_str());
-        let network = self.network_for(request, &server.profile.partition, own.or(usual))?;
+        let network = self.network_for(request, &server.profile.customer, own.or(usual))?;
         let network = network.ok_or_else(|| {
             Refused::invalid("network", "", "is missing; add one with `palisade network add`")
         })?;
@@ -130,7 +130,7 @@ pub(in crate::decide::compute) fn name_all_endpoints(spec: &ServerSpec) -> Vec<E
 }
 
 fn name_endpoints(spec: &ServerSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
-    let customer = if spec.partition == SYSTEM { "" } else { &spec.partition };
+    let customer = if spec.customer == SYSTEM { "" } else { &spec.customer };
     let named = |address: IpAddr| {
         let [name, customer] = [&spec.name, customer].map(|text| Text::new(text.as_bytes()));
         EndpointNamed { network: address.into(), name, customer, by: Actor::System }.into()

@@ -94,9 +94,9 @@ impl<'a> Rules<'a> {
         routing: NewRouting,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        let ServerNetwork { name, partition, range, bridge, .. } = &network;
+        let ServerNetwork { name, customer, range, bridge, .. } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
-        self.check_partition(partition)?;
+        self.check_customer(customer)?;
         if range.trunc() != *range {
             return Err(Refused::invalid(
                 "range",
@@ -212,12 +212,12 @@ impl<'a> Rules<'a> {
 
     /// Finds a network by name, among the partitions that the caller may access.
     pub(in crate::decide::compute) fn network(&self, name: &str) -> Result<&'a ServerNetwork, Refused> {
-        let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.partition));
+        let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.customer));
         network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))
     }
 
-    pub(in crate::decide::compute) fn check_partition(&self, name: &str) -> Result<(), Refused> {
-        if self.model.accounts.has_partition(name) && self.rights.reaches(name) {
+    pub(in crate::decide::compute) fn check_customer(&self, name: &str) -> Result<(), Refused> {
+        if self.model.accounts.has_customer(name) && self.rights.reaches(name) {
             return Ok(());
         }
         Err(Refused::invalid(

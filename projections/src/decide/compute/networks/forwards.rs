@@ -169,7 +169,7 @@ impl<'a> Rules<'a> {
         }
         let is_usable = |network: &&ServerNetwork| {
             self.compute.routing_of(network).is_routed
-                && [SYSTEM, &spec.partition].contains(&network.partition.as_str())
+                && [SYSTEM, &spec.customer].contains(&network.customer.as_str())
         };
         let network = self.compute.network_with(at).filter(is_usable).ok_or_else(|| {
             invalid(&format!(

@@ -37,11 +37,11 @@ impl Compute {
     }
 
     /// Whether the servers of a partition may begin a conversation with a network.
-    pub fn is_open_to(&self, network: &ServerNetwork, partition: &str) -> bool {
+    pub fn is_open_to(&self, network: &ServerNetwork, customer: &str) -> bool {
         let policy = self.policies.get(&network.name.to_ascii_lowercase());
-        [partition, SYSTEM].contains(&network.partition.as_str())
-            || partition == SYSTEM
-            || policy.is_some_and(|policy| policy.open_to.iter().any(|name| name == partition))
+        [customer, SYSTEM].contains(&network.customer.as_str())
+            || customer == SYSTEM
+            || policy.is_some_and(|policy| policy.open_to.iter().any(|name| name == customer))
     }
 
     /// Whether one of a server's networks lets it reach the hosts' console and API.
@@ -72,7 +72,7 @@ impl Compute {
             Filtered::PeerPort(_) => false,
             Filtered::ConsolePort(_) => self.reaches_console(server),
             Filtered::ClosedNetwork(address) => {
-                self.network_with(address).is_none_or(|network| self.is_open_to(network, &spec.partition))
+                self.network_with(address).is_none_or(|network| self.is_open_to(network, &spec.customer))
             }
             Filtered::Host(address, port) => {
                 self.openings_of(server).any(|open| open.leads_to_hosts() && open.covers(address, port))
@@ -129,7 +129,7 @@ impl Rules<'_> {
         }
         let before = self.compute.policy_of(network);
         let mut added = policy.open_to.iter().filter(|name| !before.open_to.contains(name));
-        added.try_for_each(|name| self.check_partition(name))?;
+        added.try_for_each(|name| self.check_customer(name))?;
         policy.open_to.sort();
         policy.open_to.dedup();
         let name = network.name.clone();

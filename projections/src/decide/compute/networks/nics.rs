@@ -136,7 +136,7 @@ impl Rules<'_> {
     /// Whether the caller owns a network, and all others that share its bridge and VLAN.
     pub(in crate::decide::compute) fn owns_link(&self, network: &ServerNetwork) -> bool {
         let is_foreign = |other: &ServerNetwork| {
-            !self.rights.reaches(&other.partition) && self.compute.share_link(other, network)
+            !self.rights.reaches(&other.customer) && self.compute.share_link(other, network)
         };
         self.is_provider() || !self.compute.networks().any(is_foreign)
     }
@@ -148,7 +148,7 @@ impl Rules<'_> {
         network: &ServerNetwork,
         request: &NicRequest,
     ) -> Result<(), Refused> {
-        let is_own = self.is_provider() || self.rights.reaches(&network.partition);
+        let is_own = self.is_provider() || self.rights.reaches(&network.customer);
         let what = match request {
             NicRequest { address: Some(_), .. } if !is_own => "addresses",
             NicRequest { mac: Some(_), .. } if !self.owns_link(network) => "MAC addresses",
@@ -166,7 +166,7 @@ impl Rules<'_> {
         spec: &mut ServerSpec,
         request: &NicRequest,
     ) -> Result<(), Refused> {
-        let network = self.network_for(request, &spec.partition, None)?;
+        let network = self.network_for(request, &spec.customer, None)?;
         network.map_or(Ok(()), |network| {
             self.check_choice(network, request)?;
             self.give_address(spec, network, request, 0)
@@ -199,7 +199,7 @@ impl Rules<'_> {
             let mac = if is_mac_free { self.check_mac(card.mac, None).ok() } else { None };
             if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
         };
-        let Some(network) = self.network_for(request, &old.partition, Some(&first.network))? else {
+        let Some(network) = self.network_for(request, &old.customer, Some(&first.network))? else {
             return Ok(spec);
         };
         let kept = reuse(&spec, primary, first, network);
@@ -216,7 +216,7 @@ impl Rules<'_> {
         let has_left =
             self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
         for (card, own) in former.filter(|(card, _)| !has_left || card.number != primary.number) {
-            if let Some(network) = self.former_network(&own.network, &old.partition) {
+            if let Some(network) = self.former_network(&own.network, &old.customer) {
                 let request = reuse(&spec, card, own, network);
                 self.give_address(&mut spec, network, &request, card.number)?;
             }
@@ -229,9 +229,9 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn former_network(
         &self,
         name: &str,
-        partition: &str,
+        customer: &str,
     ) -> Option<&ServerNetwork> {
-        self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
+        self.compute.network(name).filter(|network| [customer, SYSTEM].contains(&network.customer.as_str()))
     }
 
     /// Chooses the network for a requested address. `usual` is the default: a network that the
@@ -239,14 +239,14 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn network_for(
         &self,
         request: &NicRequest,
-        partition: &str,
+        customer: &str,
         usual: Option<&str>,
     ) -> Result<Option<&ServerNetwork>, Refused> {
-        let usual = usual.and_then(|name| self.former_network(name, partition));
+        let usual = usual.and_then(|name| self.former_network(name, customer));
         let may_use = |network: &&ServerNetwork| {
-            let is_shared = network.partition == SYSTEM && self.rights.reaches(SYSTEM);
-            let is_offered = self.compute.is_offered(network, partition);
-            network.partition == partition || is_shared || is_offered || Some(*network) == usual
+            let is_shared = network.customer == SYSTEM && self.rights.reaches(SYSTEM);
+            let is_offered = self.compute.is_offered(network, customer);
+            network.customer == customer || is_shared || is_offered || Some(*network) == usual
         };
         if let Some(name) = &request.network {
             let network = self.compute.network(name).filter(may_use);
@@ -266,9 +266,9 @@ impl Rules<'_> {
             let mut meant = self.compute.networks().filter(is_meant);
             meant.next().map(|first| meant.next().is_none().then_some(first))
         };
-        let preferred = only(&|network| network.partition == partition)
-            .or_else(|| only(&|network| self.compute.is_offered(network, partition)));
-        let usual = usual.or(preferred.flatten().filter(|_| partition != SYSTEM));
+        let preferred = only(&|network| network.customer == customer)
+            .or_else(|| only(&|network| self.compute.is_offered(network, customer)));
+        let usual = usual.or(preferred.flatten().filter(|_| customer != SYSTEM));
         match (usual, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
             (None, Some(one), Some(other), _) => {
@@ -358,7 +358,7 @@ impl Rules<'_> {
 
     /// Describes a server for an error message, by name only if the caller may see it.
     pub(super) fn describe_server_for_caller(&self, server: &Server) -> String {
-        match self.rights.reaches(&server.profile.partition) {
+        match self.rights.reaches(&server.profile.customer) {
             true => format!("the virtual server {}", server.profile.name),
             false => "a virtual server of another customer".to_owned(),
         }

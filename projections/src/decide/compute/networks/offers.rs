@@ -17,14 +17,14 @@ impl Compute {
         let offers = self.offers_of(network);
         match offers.contains(&None) {
             true => ImageOffer::All,
-            false => ImageOffer::Partitions(offers.iter().flatten().cloned().collect()),
+            false => ImageOffer::Customers(offers.iter().flatten().cloned().collect()),
         }
     }
 
     /// Whether the users of a partition may put their servers on a network of the provider.
-    pub fn is_offered(&self, network: &ServerNetwork, partition: &str) -> bool {
+    pub fn is_offered(&self, network: &ServerNetwork, customer: &str) -> bool {
         let offers = self.offers_of(network);
-        offers.contains(&None) || offers.contains(&Some(partition.to_owned()))
+        offers.contains(&None) || offers.contains(&Some(customer.to_owned()))
     }
 
     fn offers_of(&self, network: &ServerNetwork) -> &BTreeSet<Option<String>> {
@@ -34,8 +34,8 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_network_offered(&mut self, event: &NetworkOffered) {
         let offers = self.offers.entry(event.name.to_ascii_lowercase()).or_default();
-        offers.remove(&event.partition);
-        offers.extend(event.is_offered.then(|| event.partition.clone()));
+        offers.remove(&event.customer);
+        offers.extend(event.is_offered.then(|| event.customer.clone()));
     }
 }
 
@@ -44,35 +44,35 @@ impl<'a> Rules<'a> {
         let network = self.network_to_offer(name)?;
         let wanted: BTreeSet<Option<String>> = match offer {
             ImageOffer::All => [None].into(),
-            ImageOffer::Partitions(names) => names.into_iter().map(Some).collect(),
+            ImageOffer::Customers(names) => names.into_iter().map(Some).collect(),
         };
         let changed = Vec::from_iter(wanted.symmetric_difference(self.compute.offers_of(network)));
         if MAX_CHANGED < changed.len() {
             let advice = format!("changes more than {MAX_CHANGED} offers at once; take several steps");
             return Err(Refused::invalid("offer", name, advice));
         }
-        changed.iter().copied().flatten().try_for_each(|partition| self.check_partition(partition))?;
-        let event = |partition: &Option<String>| NetworkOffered {
+        changed.iter().copied().flatten().try_for_each(|customer| self.check_customer(customer))?;
+        let event = |customer: &Option<String>| NetworkOffered {
             name: network.name.clone(),
-            partition: partition.clone(),
-            is_offered: wanted.contains(partition),
+            customer: customer.clone(),
+            is_offered: wanted.contains(customer),
         };
-        Ok(changed.into_iter().map(|partition| event(partition).into()).collect())
+        Ok(changed.into_iter().map(|customer| event(customer).into()).collect())
     }
 
-    pub(in crate::decide::compute) fn offer_network_to(&self, partition: String, name: &str) -> Decided {
+    pub(in crate::decide::compute) fn offer_network_to(&self, customer: String, name: &str) -> Decided {
         let network = self.network_to_offer(name)?;
-        self.check_partition(&partition)?;
-        let is_new = !self.compute.is_offered(network, &partition);
+        self.check_customer(&customer)?;
+        let is_new = !self.compute.is_offered(network, &customer);
         let offered =
-            NetworkOffered { name: network.name.clone(), partition: Some(partition), is_offered: true };
+            NetworkOffered { name: network.name.clone(), customer: Some(customer), is_offered: true };
         Ok(Vec::from_iter(is_new.then(|| offered.into())))
     }
 
     fn network_to_offer(&self, name: &str) -> Result<&'a ServerNetwork, Refused> {
         let network = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
-        if network.partition != SYSTEM {
+        if network.customer != SYSTEM {
             let advice = "belongs to a customer; only networks of the provider are offered";
             return Err(Refused::invalid("offer", &network.name, advice));
         }

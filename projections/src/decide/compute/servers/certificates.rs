@@ -89,14 +89,14 @@ impl<'a> Rules<'a> {
             CertificateCommand::SetAccount(set) => {
                 self.require_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
             }
-            CertificateCommand::GiveNames(partition, names) => self.give_names(partition, &names),
+            CertificateCommand::GiveNames(customer, names) => self.give_names(customer, &names),
             CertificateCommand::Add(name, server_id) => self.add_certificate(plain_dns_name(&name), server_id),
             CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
             CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
             CertificateCommand::Issued(own) => {
                 let server = own.server.as_ref().and_then(|server| self.compute.server(server.id));
                 let is_foreign = |server: &Server| {
-                    own.names.iter().any(|name| self.compute.is_name_of_another(name, &server.profile.partition))
+                    own.names.iter().any(|name| self.compute.is_name_of_another(name, &server.profile.customer))
                 };
                 report(is_wanted(&own.server, &own.names) && !server.is_some_and(is_foreign), own.into())
             }
@@ -128,11 +128,11 @@ impl<'a> Rules<'a> {
 
     /// The account can prove the names of all customers.
     fn require_all_names(&self) -> Result<(), Refused> {
-        self.rights.require(Privilege::SettingsEdit).and_then(|()| self.require_all_partitions())
+        self.rights.require(Privilege::SettingsEdit).and_then(|()| self.require_all_customers())
     }
 
-    fn give_names(&self, partition: String, typed: &[String]) -> Decided {
-        self.require_all_names().and_then(|()| self.check_partition(&partition))?;
+    fn give_names(&self, customer: String, typed: &[String]) -> Decided {
+        self.require_all_names().and_then(|()| self.check_customer(&customer))?;
         let mut names = Vec::from_iter(typed.iter().map(|name| plain_dns_name(name)));
         names.sort();
         names.dedup();
@@ -147,20 +147,20 @@ impl<'a> Rules<'a> {
             return Err(Refused::Full("names for one customer", MAX_NAMES));
         }
         let (before, mut withdrawn) =
-            (self.compute.certificate_names(&partition), self.compute.certificate_additions());
+            (self.compute.certificate_names(&customer), self.compute.certificate_additions());
         withdrawn.retain(|CertificateChanged { server, name, .. }| {
-            server.as_ref().is_some_and(|own| own.partition == partition)
+            server.as_ref().is_some_and(|own| own.customer == customer)
                 && is_among(before, name)
                 && !is_among(&names, name)
         });
         if MAX_WITHDRAWN < withdrawn.len() {
-            return Err(Refused::InUse(partition, "over 500 certificates for these names"));
+            return Err(Refused::InUse(customer, "over 500 certificates for these names"));
         }
         let removals = withdrawn
             .into_iter()
             .map(|own| CertificateChanged { change: CertificateChange::Remove, ..own }.into());
         Ok(removals
-            .chain((before != names).then(|| CertificateNamesGiven { partition, names }.into()))
+            .chain((before != names).then(|| CertificateNamesGiven { customer, names }.into()))
             .collect())
     }
 
@@ -182,7 +182,7 @@ impl<'a> Rules<'a> {
                 "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each",
             );
         }
-        if server.is_some_and(|server| self.compute.is_name_of_another(&name, &server.profile.partition)) {
+        if server.is_some_and(|server| self.compute.is_name_of_another(&name, &server.profile.customer)) {
             return missing(&foreign_name_text(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|server| server.id) == id;
@@ -202,7 +202,7 @@ impl<'a> Rules<'a> {
     fn change_certificate(&self, typed: &str, change: CertificateChange) -> Decided {
         let name = plain_dns_name(typed);
         let is_seen = |own: &Certificate<'_>| {
-            self.rights.reaches(own.server.map_or(SYSTEM, |server| &server.profile.partition))
+            self.rights.reaches(own.server.map_or(SYSTEM, |server| &server.profile.customer))
         };
         let known = self.compute.certificate(&name).filter(is_seen);
         let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;
@@ -213,17 +213,17 @@ impl<'a> Rules<'a> {
     fn certificate_changed(&self, server: Option<&'a Server>, name: &str, change: CertificateChange) -> Decided {
         let mut is_charged = false;
         if let Err(refusal) = self.require_all_names() {
-            let partition = &server.ok_or(refusal)?.profile.partition;
+            let customer = &server.ok_or(refusal)?.profile.customer;
             let advice = format!(
-                "{} is not among the names that were given to {partition}; ask your provider",
+                "{} is not among the names that were given to {customer}; ask your provider",
                 quoted(name)
             );
-            allow(is_among(self.compute.certificate_names(partition), name), &advice)?;
+            allow(is_among(self.compute.certificate_names(customer), name), &advice)?;
             is_charged = change != CertificateChange::Remove;
-            if is_charged && MAX_ORDERS_A_WEEK <= self.compute.certificates.orders_of(partition, self.now.log)
+            if is_charged && MAX_ORDERS_A_WEEK <= self.compute.certificates.orders_of(customer, self.now.log)
             {
                 let detail = format!(
-                    "{partition} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"
+                    "{customer} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"
                 );
                 return Err(Refused::Conflict("quota_exceeded", detail));
             }

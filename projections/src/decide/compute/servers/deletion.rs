@@ -89,7 +89,7 @@ impl<'a> Rules<'a> {
         if problem.code == ProblemCode::Missing {
             return vec![JobPlanned { job: job.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
         }
-        let by_itself = job.subject.as_ref().filter(|server| self.compute.removal_of(&server.partition).is_none());
+        let by_itself = job.subject.as_ref().filter(|server| self.compute.removal_of(&server.customer).is_none());
         let Some(server) = by_itself.filter(|_| problem.code == ProblemCode::NoSpace) else {
             return self.end(job, JobOutcome::Completed);
         };
@@ -159,7 +159,7 @@ impl<'a> Rules<'a> {
 
     fn kept(&self, id: ServerId) -> Result<&'a KeptServer, Refused> {
         let kept =
-            self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.server.profile.partition));
+            self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.server.profile.customer));
         let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
         self.rights.require(Privilege::ServerEdit).map(|()| kept)
     }
@@ -183,7 +183,7 @@ impl<'a> Rules<'a> {
         // The other cluster knows the id, and would take this server for the one that it has.
         if kept.is_of_two_clusters {
             let (point, name) = (point.id, Some(name));
-            return self.restore(NewRestore { point, name, card, with_trunks: false, partition: None });
+            return self.restore(NewRestore { point, name, card, with_trunks: false, customer: None });
         }
         self.check_name_is_free(&name)?;
         let old = self.compute.with_own_networks(ServerSpec { name, ..then.clone() });
@@ -196,7 +196,7 @@ impl<'a> Rules<'a> {
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, Some(id));
-        let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
         let is_on = is_on.unwrap_or(kept.server.is_on);
         let brought = self.bring_reachability((id, &profile), then, Origin::Log);
         let mut events = vec![
@@ -282,14 +282,14 @@ impl<'a> Rules<'a> {
 
     /// What is kept stays until its date, so a further deletion is refused when too much is kept.
     fn require_room_to_keep(&self, server: &Server) -> Result<(), Refused> {
-        let partition = &server.profile.partition;
+        let customer = &server.profile.customer;
         // The removal of a customer has promised to keep all his servers.
-        if self.compute.removal_of(partition).is_some() {
+        if self.compute.removal_of(customer).is_some() {
             return Ok(());
         }
-        let of_customer = self.compute.kept_servers().filter(|kept| kept.server.profile.partition == *partition);
-        let what = if partition != SYSTEM && MAX_KEPT_OF_CUSTOMER <= of_customer.count() {
-            format!("{partition} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
+        let of_customer = self.compute.kept_servers().filter(|kept| kept.server.profile.customer == *customer);
+        let what = if customer != SYSTEM && MAX_KEPT_OF_CUSTOMER <= of_customer.count() {
+            format!("{customer} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
         } else if MAX_SERVERS <= self.compute.kept.servers.len() {
             format!("the cluster has {MAX_SERVERS} deleted servers")
         } else {

@@ -35,8 +35,8 @@ impl HomeSource {
 
 impl Compute {
     /// The home that was set for a customer, or with `None` for the cluster.
-    pub fn home_of(&self, partition: Option<&str>) -> Option<Country> {
-        self.homes.get(&partition.map(str::to_owned)).copied()
+    pub fn home_of(&self, customer: Option<&str>) -> Option<Country> {
+        self.homes.get(&customer.map(str::to_owned)).copied()
     }
 
     /// A server's home, and where that comes from.
@@ -53,7 +53,7 @@ impl Compute {
     /// The home of a server that has no setting of its own.
     pub(super) fn inherited_home(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let homes = [
-            (self.home_of(Some(&server.profile.partition)), HomeSource::Customer),
+            (self.home_of(Some(&server.profile.customer)), HomeSource::Customer),
             (self.dialling(server.id).and_then(|dialling| dialling.home), HomeSource::Learned),
             (self.home_of(None), HomeSource::Cluster),
         ];
@@ -94,10 +94,10 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_home(&mut self, set: &HomeCountrySet) {
-        self.homes.remove(&set.partition);
-        self.homes.extend(set.country.map(|country| (set.partition.clone(), country)));
+        self.homes.remove(&set.customer);
+        self.homes.extend(set.country.map(|country| (set.customer.clone(), country)));
         self.renew_toll_filters(|server| {
-            set.partition.as_ref().is_none_or(|name| *name == server.profile.partition)
+            set.customer.as_ref().is_none_or(|name| *name == server.profile.customer)
         });
     }
 }
@@ -116,9 +116,9 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn set_home(&self, set: HomeCountrySet) -> Decided {
         self.rights.require(Privilege::SettingsEdit)?;
-        self.require_all_partitions()?;
-        set.partition.iter().try_for_each(|partition| self.check_partition(partition).map(drop))?;
-        let is_news = self.compute.home_of(set.partition.as_deref()) != set.country;
+        self.require_all_customers()?;
+        set.customer.iter().try_for_each(|customer| self.check_customer(customer).map(drop))?;
+        let is_news = self.compute.home_of(set.customer.as_deref()) != set.country;
         Ok(Vec::from_iter(is_news.then(|| set.into())))
     }
 }

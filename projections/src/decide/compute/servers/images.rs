@@ -20,7 +20,7 @@ use crate::decide::{Refused, SYSTEM};
 /// The most images of a cluster.
 const MAX_IMAGES: usize = 512;
 /// The most partitions that an image is offered to by name.
-const MAX_PARTITIONS_PER_IMAGE: usize = 1_000;
+const MAX_CUSTOMERS_PER_IMAGE: usize = 1_000;
 
 impl Compute {
     /// Every image, in order of name.
@@ -70,10 +70,10 @@ impl Compute {
 
     /// Withdraws the offers to a removed partition, so that a new one of that name does not get
     /// them.
-    pub(in crate::decide::compute) fn withdraw_offers(&mut self, partition: &str) {
+    pub(in crate::decide::compute) fn withdraw_offers(&mut self, customer: &str) {
         for added in self.images.values_mut() {
-            if let ImageOffer::Partitions(names) = &mut added.image.offer {
-                names.retain(|name| name != partition);
+            if let ImageOffer::Customers(names) = &mut added.image.offer {
+                names.retain(|name| name != customer);
             }
         }
     }
@@ -159,23 +159,23 @@ impl<'a> Rules<'a> {
     }
 
     fn checked_offer(&self, offer: ImageOffer) -> Result<ImageOffer, Refused> {
-        let ImageOffer::Partitions(mut names) = offer else { return Ok(offer) };
-        if let Some(extra) = names.get(MAX_PARTITIONS_PER_IMAGE) {
+        let ImageOffer::Customers(mut names) = offer else { return Ok(offer) };
+        if let Some(extra) = names.get(MAX_CUSTOMERS_PER_IMAGE) {
             let advice = format!(
-                "is one too many; name up to {MAX_PARTITIONS_PER_IMAGE} customers, or offer it to all"
+                "is one too many; name up to {MAX_CUSTOMERS_PER_IMAGE} customers, or offer it to all"
             );
             return Err(Refused::invalid("offered_to", extra, advice));
         }
-        names.iter().try_for_each(|name| self.check_partition(name))?;
+        names.iter().try_for_each(|name| self.check_customer(name))?;
         names.sort();
         names.dedup();
-        Ok(ImageOffer::Partitions(names))
+        Ok(ImageOffer::Customers(names))
     }
 
     /// Finds an image that a new server of this partition may use. The provider may use any image
     /// in any partition.
-    pub(super) fn offered_image(&self, id: ImageId, partition: &str) -> Result<&'a Image, Refused> {
-        let may_use = |added: &&AddedImage| added.is_offered_to(partition) || self.rights.reaches(SYSTEM);
+    pub(super) fn offered_image(&self, id: ImageId, customer: &str) -> Result<&'a Image, Refused> {
+        let may_use = |added: &&AddedImage| added.is_offered_to(customer) || self.rights.reaches(SYSTEM);
         let added = self.compute.image(id).filter(may_use);
         added.map(|added| &added.image).ok_or_else(|| Refused::NotFound("image", id.to_string()))
     }
@@ -230,8 +230,8 @@ impl<'a> Rules<'a> {
                 _ => return leftovers.push(image_leftover(&place, id)),
             };
             // A partition may have been removed meanwhile, and a later one may get its name.
-            if let ImageOffer::Partitions(names) = &mut offer {
-                names.retain(|partition| self.model.accounts.has_partition(partition));
+            if let ImageOffer::Customers(names) = &mut offer {
+                names.retain(|customer| self.model.accounts.has_customer(customer));
             }
             events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
             events.push(ImageUnpacked { image: id, place }.into());

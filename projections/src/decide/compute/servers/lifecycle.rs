@@ -33,17 +33,17 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.rights.require(Privilege::ServerEdit)?;
         self.check_new_name(&new.name)?;
-        let partition = new.partition.clone().unwrap_or_else(|| self.usual_partition().to_owned());
-        self.check_partition(&partition)?;
+        let customer = new.customer.clone().unwrap_or_else(|| self.usual_customer().to_owned());
+        self.check_customer(&customer)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
-        let origin = self.checked_source(&new, engine, &partition)?;
+        let origin = self.checked_source(&new, engine, &customer)?;
         if !self.compute.is_iso(&new.source) {
             check_root_access(&new, &origin, setup.as_ref())?;
         }
         let mut profile = ServerSpec {
             nics: Vec::new(),
             name: new.name,
-            partition,
+            customer,
             engine,
             origin,
             memory_bytes: checked_memory(new.memory_bytes.unwrap_or(DEFAULT_MEMORY))?,
@@ -62,7 +62,7 @@ impl<'a> Rules<'a> {
         self.compute.close_ports_of_template(&mut profile, &new.source);
         let iso = self.iso_option(&new.source, &profile, &options)?;
         let imposed =
-            self.limits_imposed_event((self.new_id(), &profile.partition), &options, new.grace_seconds);
+            self.limits_imposed_event((self.new_id(), &profile.customer), &options, new.grace_seconds);
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         self.check_allowed_addresses(None, &profile)?;
         let needs =
@@ -92,13 +92,13 @@ impl<'a> Rules<'a> {
     }
 
     /// The partition of a new server for which the caller names none.
-    pub(in crate::decide::compute) fn usual_partition(&self) -> &'a str {
-        let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
+    pub(in crate::decide::compute) fn usual_customer(&self) -> &'a str {
+        let own = self.model.accounts.customers().find(|name| self.rights.reaches(name));
         own.filter(|_| !self.rights.reaches(SYSTEM)).unwrap_or(SYSTEM)
     }
 
     /// Returns the name or the path under which a new server's source is shown.
-    fn checked_source(&self, new: &NewServer, engine: EngineKind, partition: &str) -> Result<String, Refused> {
+    fn checked_source(&self, new: &NewServer, engine: EngineKind, customer: &str) -> Result<String, Refused> {
         match &new.source {
             Source::Template(name) => check_name("template", name).map(|()| name.clone()),
             Source::Image(path) => {
@@ -106,7 +106,7 @@ impl<'a> Rules<'a> {
                 check_image_source("image", path).map(|()| path.clone())
             }
             Source::Added(id) => {
-                let name = &self.offered_image(*id, partition)?.name;
+                let name = &self.offered_image(*id, customer)?.name;
                 let advice = "is for containers; give a virtual machine an ISO, or the path of a disk";
                 (engine == EngineKind::Lxc || self.compute.is_iso(&new.source))
                     .then(|| name.clone())
@@ -152,7 +152,7 @@ impl<'a> Rules<'a> {
         match &mut schedule.selection {
             _ if plan.selects(server) => return Ok(Vec::new()),
             Selection::Listed(servers) => servers.push(server.id),
-            Selection::All | Selection::Partition(_) => {
+            Selection::All | Selection::Customer(_) => {
                 return Err(Refused::invalid(
                     "replicate",
                     name,
@@ -164,16 +164,16 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn restore(&self, new: NewRestore) -> Decided {
-        let NewRestore { point, name, card, with_trunks, partition } = new;
+        let NewRestore { point, name, card, with_trunks, customer } = new;
         let point = self.point(point)?;
         self.rights.require(Privilege::ServerEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
-        let partition = partition.unwrap_or_else(|| point.profile.partition.clone());
-        if partition != point.profile.partition {
-            self.require_right_to_hand_over(&partition)?;
+        let customer = customer.unwrap_or_else(|| point.profile.customer.clone());
+        if customer != point.profile.customer {
+            self.require_right_to_hand_over(&customer)?;
         }
-        let mut then = ServerSpec { partition, ..point.profile.clone() };
+        let mut then = ServerSpec { customer, ..point.profile.clone() };
         if self.compute.facts(point).is_some_and(|facts| facts.is_found) {
             then = self.admitted(&then, Some(point.server))?;
         }
@@ -192,13 +192,13 @@ impl<'a> Rules<'a> {
         self.compute.spare_unseen_original(&mut profile, point.server);
         self.compute.set_apart(&mut profile, point.server, with_trunks);
         let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
-        if profile.partition != point.profile.partition {
+        if profile.customer != point.profile.customer {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
         self.add_customers_limits(&mut profile, &place, Some(point.server));
         let brought =
             self.bring_reachability((self.new_id(), &profile), &point.profile, self.origin_of(point));
-        let exposed = if profile.engine == EngineKind::Qemu && profile.partition != point.profile.partition {
+        let exposed = if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
             self.compute.keys_exposed(self.compute.subject_of(point), true, self.now.clock)
         } else {
             None
@@ -228,7 +228,7 @@ impl<'a> Rules<'a> {
         let copies = self
             .compute
             .points()
-            .filter(|point| point.id == id && self.rights.reaches(&point.profile.partition));
+            .filter(|point| point.id == id && self.rights.reaches(&point.profile.customer));
         let point = copies.min_by_key(|point| matches!(point.purpose, SnapshotPurpose::Base(_)));
         point.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))
     }
@@ -244,7 +244,7 @@ impl<'a> Rules<'a> {
         let is_foreign = |id: &ServerId| {
             let last =
                 self.compute.points_of(*id).iter().rfind(|point| !self.compute.is_kept_for_undelete(point));
-            last.is_some_and(|point| !self.rights.reaches(&point.profile.partition))
+            last.is_some_and(|point| !self.rights.reaches(&point.profile.customer))
                 && self.compute.removed_owner_of(*id).is_none()
         };
         let is_kept = self.compute.deleted.iter().any(|(id, gone)| gone.name == name && is_foreign(id));
@@ -277,7 +277,7 @@ impl<'a> Rules<'a> {
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
         let subject =
-            Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
+            Subject { id: self.new_id(), name: profile.name.clone(), customer: profile.customer.clone() };
         let added = ServerAdded { server: subject.id, profile, place: place.clone(), is_on };
         Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
     }
@@ -299,7 +299,7 @@ impl<'a> Rules<'a> {
         }
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
         self.require_memory(server.place.host, after.memory_bytes, before.memory_bytes)?;
-        let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
+        let imposed = self.limits_imposed_event((id, &before.customer), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.settle_tolls(server, &mut after)?;
         if Requirements::of(&after).cpu_model != Requirements::of(&before).cpu_model {

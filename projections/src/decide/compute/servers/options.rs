@@ -134,7 +134,7 @@ impl Rules<'_> {
         let AllowedAddress::Range(range) = address else { return false };
         self.compute
             .networks()
-            .any(|network| network.range.contains(range) && self.rights.reaches(&network.partition))
+            .any(|network| network.range.contains(range) && self.rights.reaches(&network.customer))
     }
 }
 

@@ -41,7 +41,7 @@ impl Compute {
         let newest_copy = copies.max_by_key(|copy| copy.taken_at).map(|copy| &copy.profile);
         // The rules of a later owner name his networks, which are not the caller's to see.
         if let Some(latest) = present.or(newest_copy)
-            && latest.partition == point.profile.partition
+            && latest.customer == point.profile.customer
         {
             profile.set(ServerOption::Ports(latest.ports().clone()));
         }

@@ -44,11 +44,11 @@ impl Compute {
         granted.retain_forwards(|address, _| {
             self.network_with(address).is_some_and(|network| {
                 let is_mapped = policy.networks.iter().any(|(_, own)| own.eq_ignore_ascii_case(&network.name));
-                self.routing_of(network).is_routed && (is_mapped || network.partition == policy.partition)
+                self.routing_of(network).is_routed && (is_mapped || network.customer == policy.customer)
             })
         });
         granted.names.retain(|name| {
-            let is_given = is_among(self.certificate_names(&policy.partition), name);
+            let is_given = is_among(self.certificate_names(&policy.customer), name);
             self.acme().is_some_and(|own| is_given || own.settings.dns_hook.is_none())
         });
         granted
@@ -90,7 +90,7 @@ impl<'a> Rules<'a> {
             return Vec::new();
         }
         let (had, mut got) = self.granted_from(spec, then, origin);
-        let subject = Subject { id, name: spec.name.clone(), partition: spec.partition.clone() };
+        let subject = Subject { id, name: spec.name.clone(), customer: spec.customer.clone() };
         let forwards = self.take_free_forwards((&subject, spec), &mut got);
         // DNS leads to the old address. After a takeover, a person changes it.
         let has_address = match had.forwards {
@@ -98,12 +98,12 @@ impl<'a> Rules<'a> {
             Some(_) => !forwards.is_empty(),
             None => then.addresses().next().is_none_or(|old| spec.has_address(old.address)),
         };
-        let from = if let Origin::Log = origin { &then.partition } else { &spec.partition };
+        let from = if let Origin::Log = origin { &then.customer } else { &spec.customer };
         got.names.retain(|name| {
             has_address
                 && self.compute.acme().is_some()
                 && self.compute.certificate(name).is_none()
-                && self.compute.name_goes_along(name, from, &spec.partition)
+                && self.compute.name_goes_along(name, from, &spec.customer)
         });
         let names = Vec::from_iter(got.names.iter().map(|name| addition(Some(subject.clone()), name).into()));
         forwards.into_iter().chain(names).chain(lost_event(subject, beyond(&had, &got))).collect()
@@ -122,7 +122,7 @@ impl<'a> Rules<'a> {
             Origin::Manifest(original) if !self.keeps_settings => {
                 let known =
                     original.filter(|_| self.is_provider()).and_then(|id| self.compute.last_granted(id));
-                match known.filter(|known| known.partition == spec.partition).map(ServerSpec::reachability) {
+                match known.filter(|known| known.customer == spec.customer).map(ServerSpec::reachability) {
                     Some(granted) if !granted.is_empty() => (granted.clone(), granted.clone()),
                     Some(_) | None => (had, Reachability::default()),
                 }
@@ -161,13 +161,13 @@ impl<'a> Rules<'a> {
         to: &str,
     ) -> (Vec<Event>, Option<Event>) {
         let mut names = server.profile.reachability().names.clone();
-        names.retain(|name| !self.compute.name_goes_along(name, &server.profile.partition, to));
+        names.retain(|name| !self.compute.name_goes_along(name, &server.profile.customer, to));
         let removal = |name: &String| {
             CertificateChanged { change: CertificateChange::Remove, ..addition(Some(server.subject()), name) }
                 .into()
         };
         let (removals, subject) =
-            (names.iter().map(removal).collect(), Subject { partition: to.to_owned(), ..server.subject() });
+            (names.iter().map(removal).collect(), Subject { customer: to.to_owned(), ..server.subject() });
         (removals, lost_event(subject, Reachability { forwards: None, names }))
     }
 }

@@ -2,7 +2,7 @@
 
 use log_format::event::{
     AlwaysCalled, CallBaseline, CallBaselineLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
-    PartitionTollsSet, Privilege, Rule, RuleMode, TollStop, TollsAllowed, TrunkPrefixes, Trunks, UsualToll,
+    CustomerTollsSet, Privilege, Rule, RuleMode, TollStop, TollsAllowed, TrunkPrefixes, Trunks, UsualToll,
     ServerChanged, ServerOption, ServerSpec,
 };
 use log_format::ids::ServerId;
@@ -59,21 +59,21 @@ impl TollGap {
 
 impl Compute {
     /// What the provider has chosen for a customer.
-    pub fn customer_tolls(&self, partition: &str) -> Option<&PartitionTollsSet> {
-        self.tolls.get(partition)
+    pub fn customer_tolls(&self, customer: &str) -> Option<&CustomerTollsSet> {
+        self.tolls.get(customer)
     }
 
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
     pub fn fraud_mode(&self, spec: &ServerSpec, settings: &Settings) -> RuleMode {
         let own =
             spec.rules.modes.iter().find(|(rule, _)| *rule == Rule::AccountFraud).map(|(_, mode)| *mode);
-        own.or_else(|| self.customer_tolls(&spec.partition)?.mode)
+        own.or_else(|| self.customer_tolls(&spec.customer)?.mode)
             .unwrap_or(settings.mode_of(Rule::AccountFraud))
     }
 
     /// The countries of a server and of its customer, sorted.
     pub fn always_called(&self, spec: &ServerSpec) -> Vec<Country> {
-        let of_customer = self.customer_tolls(&spec.partition).map_or(&[][..], |own| &own.always_call.0);
+        let of_customer = self.customer_tolls(&spec.customer).map_or(&[][..], |own| &own.always_call.0);
         let mut all = [spec.always_call(), of_customer].concat();
         all.sort();
         all.dedup();
@@ -145,9 +145,9 @@ impl Compute {
         self.service_facts.entry(learned.subject.id).or_default().baseline = Some(learned.baseline.clone());
     }
 
-    pub(in crate::decide::compute) fn apply_customer_tolls(&mut self, set: &PartitionTollsSet) {
-        self.tolls.insert(set.partition.clone(), set.clone());
-        self.renew_toll_filters(|server| server.profile.partition == set.partition);
+    pub(in crate::decide::compute) fn apply_customer_tolls(&mut self, set: &CustomerTollsSet) {
+        self.tolls.insert(set.customer.clone(), set.clone());
+        self.renew_toll_filters(|server| server.profile.customer == set.customer);
     }
 
     pub(in crate::decide::compute) fn apply_tolls_allowed(&mut self, allowed: &TollsAllowed, at: Timestamp) {
@@ -256,10 +256,10 @@ impl Rules<'_> {
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn set_customer_tolls(&self, mut set: PartitionTollsSet) -> Decided {
+    pub(in crate::decide::compute) fn set_customer_tolls(&self, mut set: CustomerTollsSet) -> Decided {
         self.rights.require(Privilege::SettingsEdit)?;
-        self.require_all_partitions()?;
-        self.check_partition(&set.partition)?;
+        self.require_all_customers()?;
+        self.check_customer(&set.customer)?;
         set.always_call.0.sort();
         set.always_call.0.dedup();
         if AlwaysCalled::MAX < set.always_call.0.len() {
@@ -267,6 +267,6 @@ impl Rules<'_> {
             let advice = format!("are too many; name up to {}", AlwaysCalled::MAX);
             return Err(Refused::invalid("always_call", &given, advice));
         }
-        Ok(Vec::from_iter((self.compute.customer_tolls(&set.partition) != Some(&set)).then(|| set.into())))
+        Ok(Vec::from_iter((self.compute.customer_tolls(&set.customer) != Some(&set)).then(|| set.into())))
     }
 }

@@ -138,7 +138,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn fail_back_from_site(&self, id: ServerId, to: Option<HostId>) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         if self.compute.taken_over_by(id).is_none() {
             let detail = format!("no site has taken {} over; see `palisade site list`", server.profile.name);
             return Err(Refused::Conflict("not_taken_over", detail));

@@ -39,12 +39,12 @@ impl Compute {
     /// Settings from outside, without what would loosen a guard. They keep what the same partition
     /// was `granted`, and the allowed addresses in a customer's own networks.
     pub(in crate::decide::compute) fn guarded(&self, given: &ServerSpec, granted: Option<&ServerSpec>) -> ServerSpec {
-        let granted = granted.filter(|granted| granted.partition == given.partition);
+        let granted = granted.filter(|granted| granted.customer == given.customer);
         let mut usual = ServerSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
         usual.set(ServerOption::AddressFilter(AddressFilter::On));
         let is_in_own_network = |address: &AllowedAddress| {
             let mut own =
-                self.networks().filter(|own| own.partition == given.partition && own.partition != SYSTEM);
+                self.networks().filter(|own| own.customer == given.customer && own.customer != SYSTEM);
             matches!(address, AllowedAddress::Range(range) if own.any(|network| network.range.contains(range)))
         };
         let mut allowed = given.allowed_addresses().to_vec();

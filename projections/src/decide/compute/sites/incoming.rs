@@ -43,11 +43,11 @@ impl Compute {
 
     /// Gives each address of another cluster's server the network that holds it here, if any does.
     pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: ServerSpec) -> ServerSpec {
-        let partition = spec.partition.clone();
+        let customer = spec.customer.clone();
         for own in spec.nics.iter_mut().flat_map(|card| &mut card.addresses) {
             let holds = |network: &&log_format::event::ServerNetwork| {
                 network.range.contains(&own.address)
-                    && [partition.as_str(), SYSTEM].contains(&network.partition.as_str())
+                    && [customer.as_str(), SYSTEM].contains(&network.customer.as_str())
             };
             if let Some(network) = self.network(&own.network).filter(holds).or(self.networks().find(holds)) {
                 own.network.clone_from(&network.name);
@@ -62,7 +62,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn checked_foreign_spec(
         &self,
         given: &ServerSpec,
-        partition: &str,
+        customer: &str,
     ) -> Result<ServerSpec, Refused> {
         check_name("name", &given.name)?;
         check_path("origin", &given.origin)?;
@@ -72,7 +72,7 @@ impl Rules<'_> {
         }
         given.addresses().try_for_each(|own| check_name("network", &own.network.to_ascii_lowercase()))?;
         let mut spec = ServerSpec {
-            partition: partition.to_owned(),
+            customer: customer.to_owned(),
             memory_bytes: checked_memory(given.memory_bytes)?,
             grace_seconds: checked_grace(given.grace_seconds)?,
             rules: checked_rules(given.rules.clone())?,
@@ -93,24 +93,24 @@ impl Rules<'_> {
     pub(super) fn checked_spec_of_source(
         &self,
         given: &ServerSpec,
-        partition: &str,
+        customer: &str,
     ) -> Result<ServerSpec, Refused> {
-        Ok(self.compute.guarded(&self.checked_foreign_spec(given, partition)?, None))
+        Ok(self.compute.guarded(&self.checked_foreign_spec(given, customer)?, None))
     }
 
     /// What the cluster has granted to the server that a manifest names. A customer gets only what
     /// that server has now, since the provider may have taken something back after a backup.
     fn granted_to_original(&self, original: Option<ServerId>) -> Option<&ServerSpec> {
         let original = original.filter(|id| self.is_provider() || self.compute.server(*id).is_some())?;
-        self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.partition))
+        self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.customer))
     }
 
     /// The partition of a newcomer for which the caller names none. A manifest chooses only among a
     /// customer's own, or if the provider vouches for it.
-    fn partition_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
+    fn customer_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
         let brought = Some(brought).filter(|_| self.keeps_settings || !self.is_provider());
-        let mut known = granted.map(|spec| spec.partition.as_str()).into_iter().chain(brought);
-        known.find(|name| self.check_partition(name).is_ok()).unwrap_or_else(|| self.usual_partition())
+        let mut known = granted.map(|spec| spec.customer.as_str()).into_iter().chain(brought);
+        known.find(|name| self.check_customer(name).is_ok()).unwrap_or_else(|| self.usual_customer())
     }
 
     /// Settings from a manifest, as far as the new server may have them.
@@ -132,19 +132,19 @@ impl Rules<'_> {
 
     /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
     fn spec_of(&self, new: IncomingServer, original: Option<ServerId>) -> Result<ServerSpec, Refused> {
-        let IncomingServer { spec: given, name, partition, card, is_on: _ } = new;
+        let IncomingServer { spec: given, name, customer, card, is_on: _ } = new;
         let granted = self.granted_to_original(original);
-        let partition = partition.unwrap_or_else(|| self.partition_for(&given.partition, granted).to_owned());
-        self.check_partition(&partition)?;
+        let customer = customer.unwrap_or_else(|| self.customer_for(&given.customer, granted).to_owned());
+        self.check_customer(&customer)?;
         let named = ServerSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
         self.check_name_is_free(&named.name)?;
         if matches!(ServerOption::check(&named.options), Some(HealthCheckSetting::Command(_))) {
             self.rights.require(Privilege::ServerEnter)?;
         }
-        let old = self.admitted(&self.checked_foreign_spec(&named, &partition)?, original)?;
+        let old = self.admitted(&self.checked_foreign_spec(&named, &customer)?, original)?;
         let old = self.compute.with_own_networks(old);
         let Some(card) = card else { return Ok(ServerSpec { nics: Vec::new(), ..old }) };
-        let is_unknown = |network: &str| self.former_network(network, &partition).is_none();
+        let is_unknown = |network: &str| self.former_network(network, &customer).is_none();
         if let Some(first) = old.addresses().next()
             && is_unknown(&first.network)
             && card == NicRequest::default()
@@ -163,9 +163,9 @@ impl Rules<'_> {
         if !self.is_provider() {
             for own in old.addresses().filter(|own| !is_unknown(&own.network)).skip(1) {
                 let wanted = NicRequest { network: Some(own.network.clone()), ..NicRequest::default() };
-                self.network_for(&wanted, &partition, None)?;
+                self.network_for(&wanted, &customer, None)?;
             }
-            self.network_for(&card, &partition, None)?;
+            self.network_for(&card, &customer, None)?;
         }
         self.spec_with_copied_cards(&old, &card, addresses)
     }
@@ -192,11 +192,11 @@ impl Rules<'_> {
             let ancestor = self.compute.ancestor_of(*original);
             let mut related = self.compute.servers().filter(|server| server.history.ancestor == ancestor);
             let mut copies = self.compute.points_of(*original).iter();
-            related.all(|server| self.rights.reaches(&server.profile.partition))
-                && copies.all(|point| self.rights.reaches(&point.profile.partition))
+            related.all(|server| self.rights.reaches(&server.profile.customer))
+                && copies.all(|point| self.rights.reaches(&point.profile.customer))
         };
         let subject =
-            Subject { id: self.new_id(), name: spec.name.clone(), partition: spec.partition.clone() };
+            Subject { id: self.new_id(), name: spec.name.clone(), customer: spec.customer.clone() };
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
         let brought = self.bring_reachability((subject.id, &spec), &given, Origin::Manifest(original));
@@ -215,7 +215,7 @@ impl Rules<'_> {
     /// Refuses a caller who may not adopt, and a pool that the cluster lacks.
     pub(in crate::decide::compute) fn require_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
         self.rights.require(Privilege::StorageEdit)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         self.require_pool(place)
     }
 
@@ -241,7 +241,7 @@ impl Rules<'_> {
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
-        let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
         let named = name_all_endpoints(&profile);
         let brought = self.bring_reachability((id, &profile), &given, Origin::Manifest(Some(id)));
         let added = ServerAdded { server: id, profile, place, is_on };
@@ -313,11 +313,11 @@ impl Rules<'_> {
         }
         // A manifest must not hand the copies of a known server to another partition. And a copy
         // that is older than its partition is of a removed customer of the same name.
-        let (accounts, named) = (&self.model.accounts, &copy.spec.partition);
-        let is_of_named = accounts.has_partition(named) && accounts.partition_since(named) <= copy.taken_at;
-        let known = self.compute.granted_to(copy.server).map(|spec| &spec.partition);
-        let partition = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);
-        let spec = self.checked_foreign_spec(&copy.spec, partition)?;
+        let (accounts, named) = (&self.model.accounts, &copy.spec.customer);
+        let is_of_named = accounts.has_customer(named) && accounts.customer_since(named) <= copy.taken_at;
+        let known = self.compute.granted_to(copy.server).map(|spec| &spec.customer);
+        let customer = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);
+        let spec = self.checked_foreign_spec(&copy.spec, customer)?;
         Ok(FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })
     }
 }

@@ -150,14 +150,14 @@ impl Compute {
 
 impl<'a> Rules<'a> {
     /// Refuses a caller who does not reach every partition.
-    pub(in crate::decide::compute) fn require_all_partitions(&self) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_all_customers(&self) -> Result<(), Refused> {
         allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
     }
 
     fn require_right_to_pair(&self) -> Result<(), Refused> {
         self.rights.require(Privilege::ReplicationEdit)?;
         self.rights.require(Privilege::HostMembers)?;
-        self.require_all_partitions()
+        self.require_all_customers()
     }
 
     fn site(&self, name: &str) -> Result<&'a Site, Refused> {
@@ -201,20 +201,20 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn invite(&self, new: NewInvitation) -> Decided {
-        let NewInvitation { name, id, key, secret_hash, host, partition, policy: change } = new;
+        let NewInvitation { name, id, key, secret_hash, host, customer, policy: change } = new;
         let before = self.check_site(&name, id, true)?.and_then(Site::policy);
         self.capabilities_of_active_host(host)?;
         let mut policy = before.cloned().unwrap_or_else(|| SourcePolicy {
             host,
-            partition: SYSTEM.to_owned(),
+            customer: SYSTEM.to_owned(),
             quota_bytes: None,
             keep_days: DEFAULT_KEEP_DAYS,
             invitation: None,
             networks: Vec::new(),
         });
         policy.host = host;
-        policy.partition = partition.unwrap_or(policy.partition);
-        self.check_partition(&policy.partition)?;
+        policy.customer = customer.unwrap_or(policy.customer);
+        self.check_customer(&policy.customer)?;
         policy.invitation = Some((secret_hash, self.now.clock.after(INVITATION_LASTS)));
         let role = SiteRole::Source(changed_policy(policy, change)?);
         Ok(vec![SiteDefined { site: Site { name, id, key, pin: None, role } }.into()])
@@ -272,7 +272,7 @@ impl<'a> Rules<'a> {
         own: Option<&str>,
     ) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         let (site, policy) = self.source(name)?;
         let mut policy = policy.clone();
         check_name("network", &theirs.to_ascii_lowercase())?;
@@ -280,7 +280,7 @@ impl<'a> Rules<'a> {
         if let Some(own) = own {
             let advice = "is no network that this site's servers can use; `palisade network list` shows them";
             let own = self
-                .former_network(own, &policy.partition)
+                .former_network(own, &policy.customer)
                 .ok_or_else(|| Refused::invalid("to", own, advice))?;
             if MAX_MAPPED_NETWORKS <= policy.networks.len() {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));

@@ -162,7 +162,7 @@ impl Rules<'_> {
         (store, keep): (StoreKind, u16),
     ) -> Decided {
         let (_, policy) = self.source(name)?;
-        let spec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
+        let spec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
         self.check_source_server(name, copy.server, &spec.name)?;
         if self.compute.is_point_of_another(copy.point, copy.server) || store.engine() != spec.engine {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
@@ -243,7 +243,7 @@ impl Rules<'_> {
         if self.compute.points_from_site(copy.server).any(|point| point.id == copy.point) {
             return Ok(Vec::new());
         }
-        let spec: ServerSpec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
+        let spec: ServerSpec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
         self.check_source_server(name, copy.server, &spec.name)?;
         let expected = self.compute.source_server(copy.server).and_then(|own| own.expected.clone());
         let (_, place) = expected

@@ -51,7 +51,7 @@ impl Compute {
         let Some(server) = self.server(id).filter(|server| self.state_of(server) != ServerPhase::Deleting) else {
             return ReportedServer { server: id, state: SourceState::Deleted, settings: None };
         };
-        let state = if accounts.suspension(&server.profile.partition).is_some() {
+        let state = if accounts.suspension(&server.profile.customer).is_some() {
             SourceState::Suspended
         } else if self.taken_over_by(id).map_or(server.is_on, |away| !away.is_off) {
             SourceState::Running
@@ -60,7 +60,7 @@ impl Compute {
         };
         let settings = SettingsAtSource {
             name: server.profile.name.clone(),
-            customer: server.profile.partition.clone(),
+            customer: server.profile.customer.clone(),
             nics: server.profile.nics.clone(),
             trunks: server.profile.trunks(),
             ancestor: server.history.ancestor,

@@ -131,7 +131,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.rights.require(Privilege::ServerTakeover)?;
         self.rights.require(Privilege::ServerTakeoverForce)?;
-        self.require_all_partitions()?;
+        self.require_all_customers()?;
         let missing =
             || Refused::NotFound("recovery point", point.map_or(id.to_string(), |own| own.to_string()));
         let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
@@ -151,7 +151,7 @@ impl<'a> Rules<'a> {
             self.place_on(from.place.host, Requirements { pool: Some(&from.place.pool), ..Requirements::of(&profile) })?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
-        let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
         let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(policy));
         let location = ServerLocation::AtSite;
         let mut events = vec![
@@ -178,7 +178,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::Conflict("network_missing", detail));
         }
-        let mut old = ServerSpec { partition: policy.partition.clone(), ..theirs.clone() };
+        let mut old = ServerSpec { customer: policy.customer.clone(), ..theirs.clone() };
         for own in old.nics.iter_mut().flat_map(|card| &mut card.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&own.network, policy) {
                 (own.network, own.address) =

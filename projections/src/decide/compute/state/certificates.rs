@@ -155,33 +155,33 @@ impl Certificates {
         issued.chain(self.account.iter().map(|account| account.key.key))
     }
 
-    pub(in crate::decide::compute) fn orders_of(&self, partition: &str, now: Timestamp) -> usize {
-        self.charged.get(partition).into_iter().flatten().filter(|at| now.since(**at) < CHARGED_FOR).count()
+    pub(in crate::decide::compute) fn orders_of(&self, customer: &str, now: Timestamp) -> usize {
+        self.charged.get(customer).into_iter().flatten().filter(|at| now.since(**at) < CHARGED_FOR).count()
     }
 
-    pub(in crate::decide::compute) fn forget_partition(&mut self, partition: &str) {
-        self.given.remove(partition);
-        self.charged.remove(partition);
+    pub(in crate::decide::compute) fn forget_customer(&mut self, customer: &str) {
+        self.given.remove(customer);
+        self.charged.remove(customer);
     }
 
-    pub(super) fn of_customer(&self, partition: &str) -> CustomerCertificates {
+    pub(super) fn of_customer(&self, customer: &str) -> CustomerCertificates {
         CustomerCertificates {
-            names: self.given.get(partition).cloned().unwrap_or_default(),
-            orders: self.charged.get(partition).cloned().unwrap_or_default(),
+            names: self.given.get(customer).cloned().unwrap_or_default(),
+            orders: self.charged.get(customer).cloned().unwrap_or_default(),
         }
     }
 
     /// A name that another customer was given meanwhile stays his.
-    pub(super) fn give_back(&mut self, partition: &str, had: CustomerCertificates) {
+    pub(super) fn give_back(&mut self, customer: &str, had: CustomerCertificates) {
         let CustomerCertificates { mut names, orders } = had;
         for (_, theirs) in self.given.iter().filter(|(to, _)| *to != SYSTEM) {
             names.retain(|name| !theirs.contains(name));
         }
         if !names.is_empty() {
-            self.given.insert(partition.to_owned(), names);
+            self.given.insert(customer.to_owned(), names);
         }
         if !orders.is_empty() {
-            self.charged.insert(partition.to_owned(), orders);
+            self.charged.insert(customer.to_owned(), orders);
         }
     }
 
@@ -198,14 +198,14 @@ impl Certificates {
     }
 
     pub(super) fn apply_given(&mut self, given: &CertificateNamesGiven) {
-        self.given.insert(given.partition.clone(), given.names.clone());
+        self.given.insert(given.customer.clone(), given.names.clone());
     }
 
     /// `has_names`: whether its owner has any afterwards.
     fn apply_changed(&mut self, changed: &CertificateChanged, has_names: bool, at: Timestamp) {
         let CertificateChanged { server, name, change, is_charged } = changed;
         if let Some(server) = server.as_ref().filter(|_| *is_charged) {
-            let times = self.charged.entry(server.partition.clone()).or_default();
+            let times = self.charged.entry(server.customer.clone()).or_default();
             times.retain(|earlier| at.since(*earlier) < CHARGED_FOR);
             times.push(at);
         }
@@ -300,15 +300,15 @@ impl Compute {
     }
 
     /// Whether a name was given to another customer than this one. The provider may use any.
-    pub fn is_name_of_another(&self, name: &str, partition: &str) -> bool {
-        partition != SYSTEM
-            && !is_among(self.certificate_names(partition), name)
+    pub fn is_name_of_another(&self, name: &str, customer: &str) -> bool {
+        customer != SYSTEM
+            && !is_among(self.certificate_names(customer), name)
             && self.certificates.given.iter().any(|(to, names)| to != SYSTEM && is_among(names, name))
     }
 
     /// The names that the provider has given to a customer.
-    pub fn certificate_names(&self, partition: &str) -> &[String] {
-        self.certificates.given.get(partition).map_or(&[], Vec::as_slice)
+    pub fn certificate_names(&self, customer: &str) -> &[String] {
+        self.certificates.given.get(customer).map_or(&[], Vec::as_slice)
     }
 
     /// An event that adds each name of a server, also of one that can be restored.
@@ -318,7 +318,7 @@ impl Compute {
         let additions = specs.into_iter().flat_map(|(id, spec)| {
             spec.reachability().names.iter().map(move |name| {
                 addition(
-                    Some(Subject { id, name: spec.name.clone(), partition: spec.partition.clone() }),
+                    Some(Subject { id, name: spec.name.clone(), customer: spec.customer.clone() }),
                     name,
                 )
             })
@@ -342,7 +342,7 @@ impl Compute {
             .given
             .clone()
             .into_iter()
-            .map(|(partition, names)| CertificateNamesGiven { partition, names }.into());
+            .map(|(customer, names)| CertificateNamesGiven { customer, names }.into());
         let of_console = self.certificates().take_while(|own| own.server.is_none()).flat_map(|own| own.names);
         let additions = of_console.map(|name| addition(None, name).into());
         self.acme().cloned().map(Event::from).into_iter().chain(given).chain(additions)
@@ -360,7 +360,7 @@ impl Compute {
         }
         let is_successor = |server: &&Server| {
             server.history.ancestor == ancestor
-                && server.profile.partition == deleted.partition
+                && server.profile.customer == deleted.customer
                 && !server.profile.nics.is_empty()
         };
         let successor = self.servers().filter(is_successor).max_by_key(|server| server.created_at).map(|server| server.id);

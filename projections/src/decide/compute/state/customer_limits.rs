@@ -80,7 +80,8 @@ pub(in crate::decide::compute) struct Imposed {
 #[serde(rename = "Terms")]
 pub(in crate::decide::compute) struct CustomerLimits {
     /// The limits for all servers of a partition.
-    pub(in crate::decide::compute) of_partitions: BTreeMap<String, Limits>,
+    #[serde(rename = "of_partitions")]
+    pub(in crate::decide::compute) of_customers: BTreeMap<String, Limits>,
     pub(in crate::decide::compute) of_servers: BTreeMap<ServerId, Imposed>,
     /// The lowest limits that the deleted servers of a partition had from the provider.
     pub(in crate::decide::compute) of_deleted: BTreeMap<String, Limits>,

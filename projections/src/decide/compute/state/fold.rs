@@ -82,9 +82,9 @@ impl Compute {
         } else if let Event::Account(event) = event {
             // A suspension unplugs servers.
             let is_news =
-                matches!(**event, AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_));
+                matches!(**event, AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_));
             self.revision += u64::from(is_news);
-            self.evolve_partition(event);
+            self.evolve_customer(event);
         } else if let Event::Mail(event) = event {
             self.follow_mail_event(event);
         }
@@ -131,11 +131,11 @@ impl Compute {
     fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
             ComputeEvent::HostCapabilitiesReported(reported) => self.apply_host_capabilities(reported, at),
-            ComputeEvent::PartitionListed(listed) => self.lists.apply_listed(listed, at),
-            ComputeEvent::PartitionDelisted(delisted) => self.lists.apply_delisted(delisted, at),
-            ComputeEvent::PartitionUnblocked(unblocked) => self.lists.apply_unblocked(unblocked, at),
+            ComputeEvent::CustomerListed(listed) => self.lists.apply_listed(listed, at),
+            ComputeEvent::CustomerDelisted(delisted) => self.lists.apply_delisted(delisted, at),
+            ComputeEvent::CustomerUnblocked(unblocked) => self.lists.apply_unblocked(unblocked, at),
             ComputeEvent::UnblockEnded(ended) => self.lists.apply_unblock_ended(ended, at),
-            ComputeEvent::PartitionCountriesSet(set) => self.lists.apply_countries(set, at),
+            ComputeEvent::CustomerCountriesSet(set) => self.lists.apply_countries(set, at),
             ComputeEvent::NetworkOffered(offered) => self.apply_network_offered(offered),
             ComputeEvent::UsageRecorded(recorded) => self.usage.apply(recorded),
             ComputeEvent::BillingZoneSet(set) => self.usage.set_zone(&set.time_zone),
@@ -225,9 +225,9 @@ impl Compute {
             ComputeEvent::ServerKept(kept) => self.apply_server_kept(kept, at),
             ComputeEvent::ServerUndeleted(undeleted) => self.apply_server_undeleted(undeleted),
             ComputeEvent::ServerPurged(purged) => drop(self.kept.servers.remove(&purged.subject.id)),
-            ComputeEvent::PartitionKept(kept) => self.apply_partition_kept(kept, at),
-            ComputeEvent::PartitionUndeleted(undeleted) => self.apply_partition_undeleted(undeleted),
-            ComputeEvent::PartitionPurged(purged) => self.apply_partition_purged(purged.removed_at),
+            ComputeEvent::CustomerKept(kept) => self.apply_customer_kept(kept, at),
+            ComputeEvent::CustomerUndeleted(undeleted) => self.apply_customer_undeleted(undeleted),
+            ComputeEvent::CustomerPurged(purged) => self.apply_customer_purged(purged.removed_at),
             ComputeEvent::HostReplaced(replaced) => self.apply_host_replaced(replaced, at),
             ComputeEvent::NetworkRoutingSet(set) => self.apply_routing(set),
             ComputeEvent::AddressRouted(routed) => self.apply_address_routed(routed),
@@ -239,7 +239,7 @@ impl Compute {
             ComputeEvent::CallBaselineLearned(learned) => self.apply_baseline(learned),
             ComputeEvent::TestCallSet(set) => self.apply_test_call_set(set, at),
             ComputeEvent::TestCallMade(made) => self.apply_test_call_made(made, at),
-            ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),
+            ComputeEvent::CustomerTollsSet(set) => self.apply_customer_tolls(set),
             ComputeEvent::DiallingLearned(learned) => self.apply_dialling(learned),
             ComputeEvent::HomeCountrySet(set) => self.apply_home(set),
             ComputeEvent::TollsAllowed(allowed) => self.apply_tolls_allowed(allowed, at),
@@ -277,8 +277,8 @@ impl Compute {
                 self.note_holder(changed.server, Some(&changed.after), at);
                 self.hand_over_copies(changed);
                 self.apply_server_changed(changed);
-                if changed.before.partition != changed.after.partition {
-                    self.usage.note_server(&changed.after.partition, changed.server, at);
+                if changed.before.customer != changed.after.customer {
+                    self.usage.note_server(&changed.after.customer, changed.server, at);
                     self.take_limits_as_imposed(changed.server);
                 }
             }
@@ -341,7 +341,7 @@ impl Compute {
             ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
             ComputeEvent::DefaultsSet(set) => self.apply_defaults_set(&set.defaults, at),
             ComputeEvent::CallRecordsSet(set) => {
-                drop(self.call_records.insert(set.partition.clone(), set.clone()))
+                drop(self.call_records.insert(set.customer.clone(), set.clone()))
             }
             ComputeEvent::AcmeSet(set) => self.certificates.apply_account(set),
             ComputeEvent::CertificateNamesGiven(given) => self.certificates.apply_given(given),
@@ -354,9 +354,9 @@ impl Compute {
             ComputeEvent::CertificateFailed(failed) => self.certificates.apply_failed(failed),
             ComputeEvent::CertificateInstalled(installed) => self.certificates.apply_installed(installed),
             ComputeEvent::CallsRead(_) | ComputeEvent::OutageEnded(_) => {}
-            ComputeEvent::PartitionDescribed(new) if new.is_masked() => {}
-            ComputeEvent::PartitionDescribed(new) => {
-                self.descriptions.insert(new.partition.clone(), new.clone());
+            ComputeEvent::CustomerDescribed(new) if new.is_masked() => {}
+            ComputeEvent::CustomerDescribed(new) => {
+                self.descriptions.insert(new.customer.clone(), new.clone());
             }
             ComputeEvent::BatchOrdered(order) => self.apply_batch_ordered(order, command, at),
             ComputeEvent::BatchAdvanced(advanced) => self.apply_batch_advanced(advanced, at),
@@ -477,7 +477,7 @@ impl Compute {
         self.retired.retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
         self.note_holder(*id, Some(profile), at);
-        self.usage.note_server(&profile.partition, *id, at);
+        self.usage.note_server(&profile.customer, *id, at);
         self.customer_limits.remembered.remove(id);
         self.servers.insert(*id, server);
     }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use log_format::event::{
     CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, JobKind, KeptUser, NetworkFence,
-    NetworkPolicy, NetworkServices, PartitionDescribed, PartitionKept, PartitionTollsSet, PartitionUndeleted,
+    NetworkPolicy, NetworkServices, CustomerDescribed, CustomerKept, CustomerTollsSet, CustomerUndeleted,
     RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, ServerKept, ServerNetwork, ServerUndeleted,
 };
 use log_format::ids::{Epoch, ImageId, RecoveryPointId, ServerId};
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::certificates::CustomerCertificates;
 use super::job::Job;
 use super::owners::{CustomerIdentity, Ownership};
-use super::partition_lists::PartitionLists;
+use super::customer_lists::CustomerLists;
 use super::servers::ServiceFacts;
 use super::customer_limits::{Imposed, Limits};
 use super::{Compute, Server};
@@ -82,12 +82,12 @@ pub(in crate::decide::compute) struct KeptJob {
 struct Settings {
     quotas: Option<BTreeMap<Resource, u64>>,
     limits: Option<Limits>,
-    description: Option<PartitionDescribed>,
+    description: Option<CustomerDescribed>,
     call_records: Option<CallRecordsSet>,
-    tolls: Option<PartitionTollsSet>,
+    tolls: Option<CustomerTollsSet>,
     #[serde(default)]
     home: Option<log_format::event::Country>,
-    lists: PartitionLists,
+    lists: CustomerLists,
     /// The networks that were offered to him, and those that his servers could reach.
     offered: Vec<String>,
     open: Vec<String>,
@@ -118,7 +118,8 @@ pub struct KeptCustomer {
     /// The servers that he had at his removal and that have yet to come back, and whether each ran.
     pub servers: BTreeMap<ServerId, bool>,
     /// His partition while he returns.
-    pub(in crate::decide::compute) partition: String,
+    #[serde(rename = "partition")]
+    pub(in crate::decide::compute) customer: String,
     /// All servers of which he has data, also those that he had deleted before.
     pub(in crate::decide::compute) owned: BTreeSet<ServerId>,
     pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
@@ -143,11 +144,11 @@ pub(in crate::decide::compute) struct Kept {
 }
 
 impl KeptCustomer {
-    pub(in crate::decide::compute) fn description_mut(&mut self) -> Option<&mut PartitionDescribed> {
+    pub(in crate::decide::compute) fn description_mut(&mut self) -> Option<&mut CustomerDescribed> {
         self.settings.description.as_mut()
     }
 
-    pub(in crate::decide::compute) const fn lists(&self) -> &PartitionLists {
+    pub(in crate::decide::compute) const fn lists(&self) -> &CustomerLists {
         &self.settings.lists
     }
 
@@ -197,8 +198,8 @@ impl Compute {
                 && self.kept_server(point.server).is_some())
     }
 
-    pub(in crate::decide::compute) fn removal_of(&self, partition: &str) -> Option<&KeptCustomer> {
-        self.kept_customers().find(|own| own.stage == CustomerStage::Removing && own.name == partition)
+    pub(in crate::decide::compute) fn removal_of(&self, customer: &str) -> Option<&KeptCustomer> {
+        self.kept_customers().find(|own| own.stage == CustomerStage::Removing && own.name == customer)
     }
 
     pub(super) fn apply_server_kept(&mut self, ServerKept { subject, point, until }: &ServerKept, at: Timestamp) {
@@ -262,8 +263,8 @@ impl Compute {
         self.kept_server(id).map_or(Epoch::new(u64::MAX), |kept| kept.server.epoch)
     }
 
-    pub(super) fn apply_partition_kept(&mut self, event: &PartitionKept, at: Timestamp) {
-        let name = &event.partition;
+    pub(super) fn apply_customer_kept(&mut self, event: &CustomerKept, at: Timestamp) {
+        let name = &event.customer;
         let network = |network: &ServerNetwork| {
             let routing = self.routing_of(network);
             let fencing = self.fencing.networks.get(&network.name.to_ascii_lowercase());
@@ -277,19 +278,19 @@ impl Compute {
                 routing: NewRouting { is_routed: routing.is_routed, on_move: routing.on_move },
             }
         };
-        let jobs = self.plans().filter(|plan| plan.schedule.selection == Selection::Partition(name.clone()));
+        let jobs = self.plans().filter(|plan| plan.schedule.selection == Selection::Customer(name.clone()));
         let offered = self.offers.iter().filter(|(_, to)| to.contains(&Some(name.clone())));
         let open = self.policies.iter().filter(|(_, policy)| policy.open_to.contains(name));
-        let own = self.servers().filter(|server| server.profile.partition == *name);
+        let own = self.servers().filter(|server| server.profile.customer == *name);
         let kept = KeptCustomer {
             name: name.clone(),
             removed_at: at,
             until: event.until,
             stage: CustomerStage::Removing,
             servers: own.map(|server| (server.id, server.is_on)).collect(),
-            partition: name.clone(),
+            customer: name.clone(),
             owned: BTreeSet::new(),
-            networks: self.networks().filter(|own| own.partition == *name).map(network).collect(),
+            networks: self.networks().filter(|own| own.customer == *name).map(network).collect(),
             jobs: Vec::from_iter(jobs.map(|plan| KeptJob {
                 schedule: plan.schedule.clone(),
                 failover: plan.failover,
@@ -299,12 +300,12 @@ impl Compute {
             users: event.users.clone(),
             settings: Settings {
                 quotas: self.quotas.get(name).cloned(),
-                limits: self.customer_limits.of_partitions.get(name).cloned(),
+                limits: self.customer_limits.of_customers.get(name).cloned(),
                 description: self.descriptions.get(name).cloned(),
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
                 tolls: self.tolls.get(name).cloned(),
                 home: self.home_of(Some(name)),
-                lists: self.lists.by_partition.get(name).cloned().unwrap_or_default(),
+                lists: self.lists.by_customer.get(name).cloned().unwrap_or_default(),
                 offered: offered.map(|(network, _)| network.clone()).collect(),
                 open: open.map(|(network, _)| network.clone()).collect(),
                 grants: self.has(Feature::WholeUndo).then(|| self.grants_of(name)),
@@ -315,63 +316,63 @@ impl Compute {
         self.kept.customers.push(kept);
     }
 
-    fn grants_of(&self, partition: &String) -> CustomerGrants {
+    fn grants_of(&self, customer: &String) -> CustomerGrants {
         let images = self.images.values().map(|added| &added.image);
         let offered = images
-            .filter(|image| matches!(&image.offer, ImageOffer::Partitions(to) if to.contains(partition)));
+            .filter(|image| matches!(&image.offer, ImageOffer::Customers(to) if to.contains(customer)));
         CustomerGrants {
-            certificates: self.certificates.of_customer(partition),
+            certificates: self.certificates.of_customer(customer),
             images: offered.map(|image| image.id).collect(),
-            limits_of_deleted: self.customer_limits.of_deleted.get(partition).cloned(),
-            has_memory_share: self.customer_limits.with_share.contains(partition),
+            limits_of_deleted: self.customer_limits.of_deleted.get(customer).cloned(),
+            has_memory_share: self.customer_limits.with_share.contains(customer),
         }
     }
 
-    fn grant_again(&mut self, partition: &str, grants: CustomerGrants) {
+    fn grant_again(&mut self, customer: &str, grants: CustomerGrants) {
         let CustomerGrants { certificates, images, limits_of_deleted, has_memory_share } = grants;
-        self.certificates.give_back(partition, certificates);
+        self.certificates.give_back(customer, certificates);
         for added in self.images.values_mut().filter(|added| images.contains(&added.image.id)) {
-            if let ImageOffer::Partitions(to) = &mut added.image.offer {
-                to.push(partition.to_owned());
+            if let ImageOffer::Customers(to) = &mut added.image.offer {
+                to.push(customer.to_owned());
                 to.sort();
             }
         }
-        self.customer_limits.of_deleted.extend(limits_of_deleted.map(|limits| (partition.to_owned(), limits)));
+        self.customer_limits.of_deleted.extend(limits_of_deleted.map(|limits| (customer.to_owned(), limits)));
         if !has_memory_share {
-            self.customer_limits.with_share.remove(partition);
+            self.customer_limits.with_share.remove(customer);
         }
     }
 
     pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
         let is_his =
-            |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == role.partition;
+            |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == role.customer;
         self.kept.customers.iter_mut().filter(is_his).for_each(|own| own.roles.push(role.clone()));
     }
 
     /// The removal of a partition is over, is called off, or overtakes its return.
-    pub(in crate::decide::compute) fn drop_removal(&mut self, partition: &str) {
+    pub(in crate::decide::compute) fn drop_removal(&mut self, customer: &str) {
         self.kept.customers.retain(|own| {
-            own.partition != partition || matches!(own.stage, CustomerStage::Removed | CustomerStage::Purging)
+            own.customer != customer || matches!(own.stage, CustomerStage::Removed | CustomerStage::Purging)
         });
     }
 
     /// Gives the provider what is left of a partition that goes, so that no later customer of that
     /// name sees it.
-    pub(in crate::decide::compute) fn set_data_aside(&mut self, partition: &str) {
+    pub(in crate::decide::compute) fn set_data_aside(&mut self, customer: &str) {
         let copies = self.points().map(|point| (point.server, &point.profile));
         let kept = self.kept_servers().map(|kept| (kept.server.id, &kept.server.profile));
         let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
         let all = copies.chain(kept).chain(abandoned);
-        let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.partition == partition).map(|own| own.0));
-        let is_his = |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == partition;
+        let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.customer == customer).map(|own| own.0));
+        let is_his = |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == customer;
         if let Some(customer) = self.kept.customers.iter_mut().find(is_his) {
             (customer.stage, customer.owned) = (CustomerStage::Removed, owned.clone());
             self.give_data(&owned, SYSTEM);
         }
-        self.drop_removal(partition);
+        self.drop_removal(customer);
     }
 
-    fn give_data(&mut self, servers: &BTreeSet<ServerId>, partition: &str) {
+    fn give_data(&mut self, servers: &BTreeSet<ServerId>, customer: &str) {
         let is_his = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
         let copies = self.points.iter_mut().filter(|(id, _)| is_his(id)).flat_map(|(_, all)| all);
         let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_his(id));
@@ -379,17 +380,17 @@ impl Compute {
         (copies.map(|point| &mut point.profile))
             .chain(kept.map(|(_, kept)| &mut kept.server.profile))
             .chain(abandoned.map(|(_, spec)| spec))
-            .for_each(|spec| partition.clone_into(&mut spec.partition));
+            .for_each(|spec| customer.clone_into(&mut spec.customer));
     }
 
-    pub(super) fn apply_partition_undeleted(&mut self, event: &PartitionUndeleted) {
-        let name = &event.partition;
+    pub(super) fn apply_customer_undeleted(&mut self, event: &CustomerUndeleted) {
+        let name = &event.customer;
         if event.is_complete {
             return self.drop_removal(name);
         }
         let mut all = self.kept.customers.iter_mut();
         let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
-        (customer.stage, customer.partition) = (CustomerStage::Returning, name.clone());
+        (customer.stage, customer.customer) = (CustomerStage::Returning, name.clone());
         let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
         let Settings { quotas, limits, description, call_records, tolls, home, lists, offered, open, grants } =
             settings;
@@ -398,17 +399,17 @@ impl Compute {
         }
         self.give_data(&owned, name);
         self.quotas.extend(quotas.map(|own| (name.clone(), own)));
-        self.customer_limits.of_partitions.extend(limits.map(|own| (name.clone(), own)));
-        let description = description.map(|own| PartitionDescribed { partition: name.clone(), ..own });
+        self.customer_limits.of_customers.extend(limits.map(|own| (name.clone(), own)));
+        let description = description.map(|own| CustomerDescribed { customer: name.clone(), ..own });
         self.descriptions.extend(description.map(|own| (name.clone(), own)));
-        let call_records = call_records.map(|own| CallRecordsSet { partition: Some(name.clone()), ..own });
+        let call_records = call_records.map(|own| CallRecordsSet { customer: Some(name.clone()), ..own });
         self.call_records.extend(call_records.map(|own| (Some(name.clone()), own)));
         self.tolls
-            .extend(tolls.map(|own| (name.clone(), PartitionTollsSet { partition: name.clone(), ..own })));
+            .extend(tolls.map(|own| (name.clone(), CustomerTollsSet { customer: name.clone(), ..own })));
         self.homes.extend(home.map(|country| (Some(name.clone()), country)));
         self.lists.give_back(name, lists);
         // Another customer's network may have got one of these names.
-        let is_providers = |key: &String| self.networks.get(key).is_some_and(|own| own.partition == SYSTEM);
+        let is_providers = |key: &String| self.networks.get(key).is_some_and(|own| own.customer == SYSTEM);
         for key in offered.into_iter().filter(is_providers) {
             self.offers.entry(key).and_modify(|to| _ = to.insert(Some(name.clone())));
         }
@@ -417,7 +418,7 @@ impl Compute {
         }
     }
 
-    pub(super) fn apply_partition_purged(&mut self, removed_at: Timestamp) {
+    pub(super) fn apply_customer_purged(&mut self, removed_at: Timestamp) {
         self.kept
             .customers
             .retain(|own| own.removed_at != removed_at || own.stage != CustomerStage::Removing);

@@ -128,8 +128,8 @@ impl Outages {
 
     /// Moves the sums of a customer who comes back to his new name, which his bills have too.
     pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
-        let is_his = |(partition, server): &(String, ServerId), _: &mut Downtime| {
-            usage.payer_for(partition, *server).is_some_and(|payer| payer.id == id)
+        let is_his = |(customer, server): &(String, ServerId), _: &mut Downtime| {
+            usage.payer_for(customer, *server).is_some_and(|payer| payer.id == id)
         };
         for sums in self.months.values_mut() {
             for ((_, server), downtime) in Vec::from_iter(sums.extract_if(.., is_his)) {
@@ -158,7 +158,7 @@ impl Outages {
         }
         let (first, last) = (usage.month_at(outage.from).0, usage.month_at(until).0);
         for month in (first..=last).rev().take(MAX_MONTHS).map(Month) {
-            let sums = self.months.entry(month).or_default().entry((outage.subject.partition.clone(), id));
+            let sums = self.months.entry(month).or_default().entry((outage.subject.customer.clone(), id));
             sums.or_default().add(outage, usage.part_in(month, outage.from, until));
         }
         while MAX_MONTHS < self.months.len() {
@@ -182,10 +182,10 @@ impl Compute {
     }
 
     /// The outages of a server within a month in which a partition had it, with the one that lasts.
-    pub fn downtime(&self, month: Month, (partition, server): (&str, ServerId), now: Timestamp) -> Downtime {
-        let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(partition.to_owned(), server)));
+    pub fn downtime(&self, month: Month, (customer, server): (&str, ServerId), now: Timestamp) -> Downtime {
+        let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(customer.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
-        if let Some(open) = self.outages.open_of(server).filter(|open| open.subject.partition == partition) {
+        if let Some(open) = self.outages.open_of(server).filter(|open| open.subject.customer == customer) {
             sums.add(open, self.usage.part_in(month, open.from, now));
         }
         sums
@@ -248,8 +248,8 @@ impl Compute {
             ComputeEvent::PowerAtSiteSet(set) if set.is_on => {
                 self.outages.end(set.subject.id, at, &self.usage)
             }
-            ComputeEvent::ServerChanged(changed) if changed.before.partition != changed.after.partition => {
-                self.hand_outage_over(changed.server, &changed.after.partition, at);
+            ComputeEvent::ServerChanged(changed) if changed.before.customer != changed.after.customer => {
+                self.hand_outage_over(changed.server, &changed.after.customer, at);
             }
             ComputeEvent::ServerRemoved(removed) => {
                 let id = removed.subject.id;
@@ -275,10 +275,10 @@ impl Compute {
     }
 
     /// Each customer has the part of it in which the server was his.
-    fn hand_outage_over(&mut self, id: ServerId, partition: &str, at: Timestamp) {
+    fn hand_outage_over(&mut self, id: ServerId, customer: &str, at: Timestamp) {
         let Some(mut record) = self.outages.open.get(&id).cloned() else { return };
         self.outages.end(id, at, &self.usage);
-        (record.outage.from, record.outage.subject.partition) = (at, partition.to_owned());
+        (record.outage.from, record.outage.subject.customer) = (at, customer.to_owned());
         self.outages.open.insert(id, record);
     }
 

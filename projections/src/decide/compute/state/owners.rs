@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{AccountEvent, CallRetention, ComputeEvent, Event, Feature, PartitionUndeleted};
+use log_format::event::{AccountEvent, CallRetention, ComputeEvent, Event, Feature, CustomerUndeleted};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,8 @@ const CALLS_EXPIRE_WITHIN: Duration =
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum Tenant {
-    Partition(String),
+    #[serde(rename = "Partition")]
+    Customer(String),
     /// A customer who can come back, by the time of his removal.
     Removed(Timestamp),
 }
@@ -75,7 +76,7 @@ pub struct FormerCalls<'a> {
     /// Its name when it was given away.
     pub name: &'a str,
     /// The partition that has kept the calls.
-    pub partition: &'a str,
+    pub customer: &'a str,
 }
 
 impl Compute {
@@ -90,10 +91,10 @@ impl Compute {
     pub fn former_calls(&self) -> impl Iterator<Item = FormerCalls<'_>> {
         self.kept.owners.periods.iter().flat_map(|(server, periods)| {
             periods.iter().filter_map(|period| match (&period.tenant, &period.ended) {
-                (Tenant::Partition(partition), Some((_, name))) => {
-                    Some(FormerCalls { server: *server, name, partition })
+                (Tenant::Customer(customer), Some((_, name))) => {
+                    Some(FormerCalls { server: *server, name, customer })
                 }
-                (Tenant::Partition(_), None) | (Tenant::Removed(_), _) => None,
+                (Tenant::Customer(_), None) | (Tenant::Removed(_), _) => None,
             })
         })
     }
@@ -104,23 +105,23 @@ impl Compute {
     }
 
     /// What the hosts call the folder with a partition's calls of a server; `None`: it has none.
-    pub fn call_folder(&self, server: ServerId, partition: &str) -> Option<&str> {
+    pub fn call_folder(&self, server: ServerId, customer: &str) -> Option<&str> {
         let Some(periods) = self.kept.owners.periods.get(&server) else {
-            let owner = self.server(server)?.profile.partition.as_str();
-            return (owner == partition).then_some(owner);
+            let owner = self.server(server)?.profile.customer.as_str();
+            return (owner == customer).then_some(owner);
         };
         let is_his =
-            |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Partition(name) if name == partition);
+            |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Customer(name) if name == customer);
         periods.iter().find(is_his).map(|period| period.folder.as_str())
     }
 
     /// How long the calls in a folder are kept; `None`: nobody can get them any more.
     pub fn retention_in_folder(&self, server: ServerId, folder: &str) -> Option<CallRetention> {
         let Some(periods) = self.kept.owners.periods.get(&server) else {
-            return self.call_folder(server, folder).map(|partition| self.call_retention(Some(partition)));
+            return self.call_folder(server, folder).map(|customer| self.call_retention(Some(customer)));
         };
         match &periods.iter().find(|period| period.folder == folder)?.tenant {
-            Tenant::Partition(partition) => Some(self.call_retention(Some(partition))),
+            Tenant::Customer(customer) => Some(self.call_retention(Some(customer))),
             Tenant::Removed(removed_at) => {
                 let customer = self.kept_customers().find(|customer| customer.removed_at == *removed_at)?;
                 let of_cluster = self.call_retention(None);
@@ -137,13 +138,13 @@ impl Compute {
         if let Event::Compute(event) = event {
             self.follow_owners_of_servers(event, accounts, at);
         } else if let Event::Account(event) = event {
-            if let AccountEvent::PartitionCreated(created) = &**event {
-                let named = self.kept.customers.iter_mut().filter(|kept| kept.name == created.partition);
+            if let AccountEvent::CustomerCreated(created) = &**event {
+                let named = self.kept.customers.iter_mut().filter(|kept| kept.name == created.customer);
                 for identity in named.filter_map(|kept| kept.identity.as_mut()) {
                     identity.namesakes = identity.namesakes.saturating_add(1);
                 }
-            } else if let AccountEvent::PartitionRemoved(removed) = &**event {
-                self.set_records_aside(&removed.partition, accounts, at);
+            } else if let AccountEvent::CustomerRemoved(removed) = &**event {
+                self.set_records_aside(&removed.customer, accounts, at);
             }
         }
     }
@@ -151,43 +152,43 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change an owner")]
     fn follow_owners_of_servers(&mut self, event: &ComputeEvent, accounts: &mut Accounts, at: Timestamp) {
         match event {
-            ComputeEvent::ServerKept(kept) => self.note_first_owner(kept.subject.id, &kept.subject.partition),
+            ComputeEvent::ServerKept(kept) => self.note_first_owner(kept.subject.id, &kept.subject.customer),
             ComputeEvent::ServerAdded(added) if self.has_changed_hands(added.server) => {
-                self.pass_calls_on(added.server, &added.profile.name, &added.profile.partition, at);
+                self.pass_calls_on(added.server, &added.profile.name, &added.profile.customer, at);
             }
-            ComputeEvent::ServerChanged(changed) if changed.before.partition != changed.after.partition => {
-                self.note_first_owner(changed.server, &changed.before.partition);
-                self.pass_calls_on(changed.server, &changed.before.name, &changed.after.partition, at);
+            ComputeEvent::ServerChanged(changed) if changed.before.customer != changed.after.customer => {
+                self.note_first_owner(changed.server, &changed.before.customer);
+                self.pass_calls_on(changed.server, &changed.before.name, &changed.after.customer, at);
             }
-            ComputeEvent::ServerRemoved(_) | ComputeEvent::ServerPurged(_) | ComputeEvent::PartitionPurged(_) => {
+            ComputeEvent::ServerRemoved(_) | ComputeEvent::ServerPurged(_) | ComputeEvent::CustomerPurged(_) => {
                 self.forget_old_periods(at);
             }
-            ComputeEvent::PartitionKept(kept) => {
-                let reason = accounts.suspension(&kept.partition).map(|suspension| suspension.reason.clone());
+            ComputeEvent::CustomerKept(kept) => {
+                let reason = accounts.suspension(&kept.customer).map(|suspension| suspension.reason.clone());
                 if let Some(customer) = self.kept.customers.last_mut() {
                     customer.suspension = reason;
                 }
             }
-            ComputeEvent::PartitionUndeleted(back) if !back.is_complete => {
+            ComputeEvent::CustomerUndeleted(back) if !back.is_complete => {
                 self.give_records_back(back, accounts, at);
             }
             _ => {}
         }
     }
 
-    fn note_first_owner(&mut self, server: ServerId, partition: &str) {
-        let tenant = Tenant::Partition(partition.to_owned());
-        let first = OwnershipPeriod { tenant, folder: partition.to_owned(), ended: None };
+    fn note_first_owner(&mut self, server: ServerId, customer: &str) {
+        let tenant = Tenant::Customer(customer.to_owned());
+        let first = OwnershipPeriod { tenant, folder: customer.to_owned(), ended: None };
         self.kept.owners.periods.entry(server).or_insert_with(|| vec![first]);
     }
 
     /// An owner who has had the server before goes on with his folder. A new folder has the time in
     /// its name, since a host that was away may still have that of an earlier customer of this name.
-    fn pass_calls_on(&mut self, server: ServerId, name: &str, partition: &str, at: Timestamp) {
-        let tenant = Tenant::Partition(partition.to_owned());
+    fn pass_calls_on(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
+        let tenant = Tenant::Customer(customer.to_owned());
         let periods = self.kept.owners.periods.entry(server).or_default();
         let earlier = periods.extract_if(.., |period| period.tenant == tenant).next();
-        let folder = earlier.map_or_else(|| format!("{partition}~{}", at.nanos()), |period| period.folder);
+        let folder = earlier.map_or_else(|| format!("{customer}~{}", at.nanos()), |period| period.folder);
         for period in periods.iter_mut() {
             period.ended.get_or_insert_with(|| (at, name.to_owned()));
         }
@@ -205,8 +206,8 @@ impl Compute {
             let has_server = self.servers.contains_key(server) || self.kept.servers.contains_key(server);
             periods.retain(|period| match (&period.tenant, &period.ended) {
                 (Tenant::Removed(removed_at), _) => can_return(*removed_at),
-                (Tenant::Partition(_), Some((ended_at, _))) => now.since(*ended_at) < CALLS_EXPIRE_WITHIN,
-                (Tenant::Partition(_), None) => has_server,
+                (Tenant::Customer(_), Some((ended_at, _))) => now.since(*ended_at) < CALLS_EXPIRE_WITHIN,
+                (Tenant::Customer(_), None) => has_server,
             });
             !periods.is_empty()
         });
@@ -219,18 +220,18 @@ impl Compute {
     }
 
     /// Takes a partition's records from its name, so that no later customer of that name gets them.
-    fn set_records_aside(&mut self, partition: &str, accounts: &Accounts, at: Timestamp) {
-        let from = accounts.partition_since(partition);
-        let mut names = self.kept.owners.former_names.remove(partition).unwrap_or_default();
-        names.push(FormerName { name: partition.to_owned(), from, until: at });
+    fn set_records_aside(&mut self, customer_name: &str, accounts: &Accounts, at: Timestamp) {
+        let from = accounts.customer_since(customer_name);
+        let mut names = self.kept.owners.former_names.remove(customer_name).unwrap_or_default();
+        names.push(FormerName { name: customer_name.to_owned(), from, until: at });
         names.drain(..names.len().saturating_sub(MAX_REMEMBERED));
-        let id = self.usage.customer_named(partition).map_or(0, |customer| customer.id);
-        let named = self.kept.customers.iter_mut().filter(|kept| kept.name == partition);
+        let id = self.usage.customer_named(customer_name).map_or(0, |customer| customer.id);
+        let named = self.kept.customers.iter_mut().filter(|kept| kept.name == customer_name);
         // Times alone do not tell namesakes apart: a recovery writes many events at one time.
         let mut unclaimed =
             named.filter(|kept| kept.stage == CustomerStage::Removed && kept.identity.is_none());
         let customer = unclaimed.rfind(|kept| from <= kept.removed_at);
-        let present = Tenant::Partition(partition.to_owned());
+        let present = Tenant::Customer(customer_name.to_owned());
         if let Some(customer) = customer {
             customer.identity = Some(CustomerIdentity { id, names, namesakes: 0 });
             let removed = Tenant::Removed(customer.removed_at);
@@ -243,20 +244,20 @@ impl Compute {
         }
     }
 
-    fn give_records_back(&mut self, back: &PartitionUndeleted, accounts: &mut Accounts, at: Timestamp) {
-        let partition = &back.partition;
+    fn give_records_back(&mut self, back: &CustomerUndeleted, accounts: &mut Accounts, at: Timestamp) {
+        let customer_name = &back.customer;
         let customer = self.kept.customers.iter_mut().find(|kept| kept.removed_at == back.removed_at);
         let identity = customer.and_then(|customer| customer.identity.take());
         let Some(CustomerIdentity { id, mut names, namesakes }) = identity else { return };
-        self.change_tenant(&Tenant::Removed(back.removed_at), &Tenant::Partition(partition.clone()));
-        self.outages.rename_customer(id, partition, &self.usage);
-        self.usage.continue_customer(id, partition, at);
+        self.change_tenant(&Tenant::Removed(back.removed_at), &Tenant::Customer(customer_name.clone()));
+        self.outages.rename_customer(id, customer_name, &self.usage);
+        self.usage.continue_customer(id, customer_name, at);
         // If only his return has taken the name, all that has named it since he began is his.
-        if let Some(last) = names.pop_if(|last| last.name == *partition && namesakes == 1) {
-            accounts.backdate_partition(partition, last.from);
+        if let Some(last) = names.pop_if(|last| last.name == *customer_name && namesakes == 1) {
+            accounts.backdate_customer(customer_name, last.from);
         }
         if !names.is_empty() {
-            self.kept.owners.former_names.insert(partition.clone(), names);
+            self.kept.owners.former_names.insert(customer_name.clone(), names);
         }
     }
 }

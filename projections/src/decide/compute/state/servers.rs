@@ -20,11 +20,11 @@ pub struct AddedImage {
 
 impl AddedImage {
     /// Whether servers of this partition may be made from the image.
-    pub fn is_offered_to(&self, partition: &str) -> bool {
+    pub fn is_offered_to(&self, customer: &str) -> bool {
         match &self.image.offer {
             ImageOffer::All => true,
-            ImageOffer::Partitions(names) => {
-                partition == SYSTEM || names.iter().any(|name| name == partition)
+            ImageOffer::Customers(names) => {
+                customer == SYSTEM || names.iter().any(|name| name == customer)
             }
         }
     }

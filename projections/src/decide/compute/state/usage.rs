@@ -116,29 +116,29 @@ impl UsageBook {
     }
 
     /// The last customer who has had this name; `None` for the partition system.
-    pub fn customer_named(&self, partition: &str) -> Option<&CustomerUsage> {
-        self.customers.get(partition)?.last()
+    pub fn customer_named(&self, customer: &str) -> Option<&CustomerUsage> {
+        self.customers.get(customer)?.last()
     }
 
     /// The customer who pays for a row of usage.
     pub fn customer_of(&self, row: &Subject) -> Option<&CustomerUsage> {
-        self.payer_for(&row.partition, row.id)
+        self.payer_for(&row.customer, row.id)
     }
 
-    pub(super) fn payer_for(&self, partition: &str, server: ServerId) -> Option<&CustomerUsage> {
-        let named = self.customers.get(partition)?;
+    pub(super) fn payer_for(&self, customer: &str, server: ServerId) -> Option<&CustomerUsage> {
+        let named = self.customers.get(customer)?;
         named.iter().rfind(|customer| customer.servers.contains_key(&server)).or(named.last())
     }
 
     /// Makes a partition that was just added the customer with this id, who was removed.
-    pub(super) fn continue_customer(&mut self, id: u32, partition: &str, at: Timestamp) {
+    pub(super) fn continue_customer(&mut self, id: u32, customer: &str, at: Timestamp) {
         let mut servers = BTreeMap::new();
         for earlier in self.customers.values_mut().flatten().filter(|customer| customer.id == id) {
-            earlier.returned_as = Some(partition.to_owned());
+            earlier.returned_as = Some(customer.to_owned());
             // A host may record his last day in the next month.
             servers.extend(earlier.servers.keys().map(|server| (*server, Month::at(at).next())));
         }
-        if let Some(added) = self.customers.get_mut(partition).and_then(|named| named.last_mut()) {
+        if let Some(added) = self.customers.get_mut(customer).and_then(|named| named.last_mut()) {
             added.id = id;
             added.servers = servers;
         }
@@ -148,7 +148,7 @@ impl UsageBook {
         time_zone.clone_into(&mut self.time_zone);
     }
 
-    pub(in crate::decide::compute) fn add_customer(&mut self, partition: &str) {
+    pub(in crate::decide::compute) fn add_customer(&mut self, customer: &str) {
         self.last_customer = self.last_customer.saturating_add(1);
         let new = CustomerUsage {
             id: self.last_customer,
@@ -156,26 +156,26 @@ impl UsageBook {
             servers: BTreeMap::new(),
             returned_as: None,
         };
-        self.customers.entry(partition.to_owned()).or_default().push(new);
+        self.customers.entry(customer.to_owned()).or_default().push(new);
     }
 
-    pub(in crate::decide::compute) fn remove_customer(&mut self, partition: &str) {
+    pub(in crate::decide::compute) fn remove_customer(&mut self, customer: &str) {
         self.customers
-            .get_mut(partition)
+            .get_mut(customer)
             .into_iter()
             .flatten()
             .for_each(|customer| customer.is_removed = true);
     }
 
-    pub(in crate::decide::compute) fn note_server(&mut self, partition: &str, server: ServerId, at: Timestamp) {
-        if let Some(customer) = self.customers.get_mut(partition).and_then(|named| named.last_mut()) {
+    pub(in crate::decide::compute) fn note_server(&mut self, customer: &str, server: ServerId, at: Timestamp) {
+        if let Some(customer) = self.customers.get_mut(customer).and_then(|named| named.last_mut()) {
             customer.servers.insert(server, Month::at(at));
         }
     }
 
     /// A recovered cluster learns only from their usage whose the lost one's servers were.
     fn note_lost_server(&mut self, server: &Subject, month: Month) {
-        let Some(named) = self.customers.get_mut(&server.partition) else { return };
+        let Some(named) = self.customers.get_mut(&server.customer) else { return };
         if named.iter().all(|customer| !customer.servers.contains_key(&server.id))
             && let Some(customer) = named.last_mut()
         {
@@ -215,14 +215,14 @@ impl UsageBook {
         let mut rows = BTreeMap::new();
         for mut row in recorded.chain(further) {
             if let Some(name) = self.customer_of(&row.subject).and_then(|payer| payer.returned_as.as_ref()) {
-                row.subject.partition.clone_from(name);
+                row.subject.customer.clone_from(name);
             }
             add(&mut rows, row);
         }
         let mut rows = Vec::from_iter(rows.into_values());
         rows.sort_by_cached_key(|ServerUsage { subject, .. }| {
             (
-                subject.partition.clone(),
+                subject.customer.clone(),
                 self.customer_of(subject).map(|customer| customer.id),
                 subject.name.clone(),
             )
@@ -253,7 +253,7 @@ impl UsageBook {
             if *host == LOST_HOST {
                 self.note_lost_server(subject, Month(*month));
             }
-            let named = self.customers.get_mut(&subject.partition).into_iter().flatten();
+            let named = self.customers.get_mut(&subject.customer).into_iter().flatten();
             let last = named.rev().find_map(|customer| customer.servers.get_mut(&subject.id));
             last.into_iter().for_each(|last| *last = Month(*month).max(*last));
         }
@@ -274,7 +274,7 @@ impl UsageBook {
 }
 
 fn add(rows: &mut BTreeMap<(String, ServerId), ServerUsage>, row: ServerUsage) {
-    let key = (row.subject.partition.clone(), row.subject.id);
+    let key = (row.subject.customer.clone(), row.subject.id);
     let sum = match rows.remove(&key) {
         Some(held) if row.until < held.until => ServerUsage { usage: held.usage.and(row.usage), ..held },
         Some(held) => ServerUsage { usage: held.usage.and(row.usage), ..row },

@@ -141,7 +141,7 @@ fn nearly_fill_a_sized_disk(fixture: &mut Fixture) {
 
 /// A customer's server falls silent again and again. Each beginning and each end is a mail.
 fn use_up_a_rate_limit(fixture: &mut Fixture) {
-    fixture.cluster.add_partition("acme");
+    fixture.cluster.add_customer("acme");
     *fixture.server() = serving(fixture.cluster.create(NewServer { host: Some(ONE), ..new_in("acme", "a") }));
     let conditions = [ServerCondition::Silent, ServerCondition::Running].into_iter().cycle();
     for condition in conditions.take(ALERT_MAILS_PER_CUSTOMER) {

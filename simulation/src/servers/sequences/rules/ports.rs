@@ -36,7 +36,7 @@ impl World {
     ) {
         let mut wanted = closed_by(then.ports());
         if let Some(original) = original
-            && self.server(original).is_some_and(|server| server.profile.partition == then.partition)
+            && self.server(original).is_some_and(|server| server.profile.customer == then.customer)
             && let Some(closed) = self.judge.closed.get(&original)
         {
             wanted.extend(&closed.wanted);

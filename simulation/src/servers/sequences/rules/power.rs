@@ -59,7 +59,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn is_suspended(&self, server: ServerKey) -> bool {
         let server = self.server(server).filter(|_| server.0 == Side::Source);
-        server.is_some_and(|server| self.judge.suspended.contains(&server.profile.partition))
+        server.is_some_and(|server| self.judge.suspended.contains(&server.profile.customer))
     }
 
     /// Whether a server is one of a customer that a person has removed.
@@ -102,7 +102,7 @@ impl World {
         self.source
             .state()
             .servers()
-            .filter(|server| server.profile.partition == customer)
+            .filter(|server| server.profile.customer == customer)
             .map(|server| server.id)
             .collect()
     }
@@ -128,9 +128,9 @@ impl World {
         self.note_suspension(customer, true);
         let state = self.source.state();
         let of_points =
-            state.points().filter(|point| point.profile.partition == customer).map(|point| point.server);
+            state.points().filter(|point| point.profile.customer == customer).map(|point| point.server);
         let of_jobs =
-            state.jobs().filter_map(|job| job.subject.as_ref()).filter(|own| own.partition == customer);
+            state.jobs().filter_map(|job| job.subject.as_ref()).filter(|own| own.customer == customer);
         let former = of_points.chain(of_jobs.map(|own| own.id)).filter(|id| state.server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
             self.judge.given_up.insert((Side::Source, id));
@@ -143,8 +143,8 @@ impl World {
         self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         self.judge.barred.remove(&other_id(id));
         self.judge.given_up.remove(&(Side::Source, id));
-        let partition = self.server((Side::Source, id)).map(|server| server.profile.partition.as_str());
-        if partition
+        let customer = self.server((Side::Source, id)).map(|server| server.profile.customer.as_str());
+        if customer
             .and_then(|own| self.source.model.accounts().suspension(own))
             .is_some_and(|own| own.is_removed)
         {

@@ -60,7 +60,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): ServerKey, name: String) {
         if let Some(server) = self.source.state().server(id).filter(|_| side == Side::Source) {
-            let holder = Some((id, server.profile.partition.clone()));
+            let holder = Some((id, server.profile.customer.clone()));
             self.judge.grants.names.entry(name.clone()).or_default().holder = holder;
             self.judge.grants.servers.entry(id).or_default().names.insert(name);
         }
@@ -105,7 +105,7 @@ impl World {
         for (name, known) in &mut self.judge.grants.names {
             let now = state.certificate(name).and_then(|own| own.server);
             let before =
-                std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.partition.clone())));
+                std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.customer.clone())));
             let Some(server_record) = now else {
                 // A change of owner has taken it, so no later copy of that server needs it.
                 if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
@@ -116,7 +116,7 @@ impl World {
                 }
                 continue;
             };
-            let (addresses, server, owner) = (addresses_of(server_record), &server_record.profile.name, &server_record.profile.partition);
+            let (addresses, server, owner) = (addresses_of(server_record), &server_record.profile.name, &server_record.profile.customer);
             match before.filter(|(id, _)| *id == server_record.id) {
                 Some((_, former))
                     if former != *owner && ![&former, owner].iter().any(|own| *own == SYSTEM) =>

@@ -59,7 +59,7 @@ impl CertificateOrderTask {
         let (now, compute) = (self.0.host.clocks.now().wall, &self.0.host.views().compute);
         let own = compute.certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
-            own.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.partition))
+            own.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
         };
         Some(Due {
             account: compute.acme()?.clone(),

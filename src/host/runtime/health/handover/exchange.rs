@@ -125,7 +125,7 @@ impl Stores {
             has_stopped_recording: has_let_go,
             copied: if is_own { Some(own) } else { remembered },
             lacks: store.gaps(&folder).to_vec(),
-            partition: folder.partition,
+            customer: folder.customer,
             metrics: History::default(),
         })
     }
@@ -142,7 +142,7 @@ impl Stores {
             Vec::from_iter(response.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
         let mut store = self.sensors.calls.store();
         let Some(store) =
-            store.as_mut().filter(|_| settings.keeps_calls() && settings.folder.partition == response.partition)
+            store.as_mut().filter(|_| settings.keeps_calls() && settings.folder.customer == response.customer)
         else {
             return Ok(());
         };

@@ -25,7 +25,8 @@ pub(crate) struct FilesResponse {
     #[serde(rename = "vps")]
     pub(super) server: ServerId,
     /// Whose the calls are. The two hosts may differ on that for a moment.
-    pub(super) partition: String,
+    #[serde(rename = "partition")]
+    pub(super) customer: String,
     pub(super) revision: u64,
     pub(super) parts: Vec<Part<String>>,
     #[serde(rename = "figures")]

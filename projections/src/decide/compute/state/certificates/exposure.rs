@@ -146,7 +146,7 @@ impl Compute {
         let JobKind::Restore { of, point } = job.work else { return false };
         let Some(server) = job.server().and_then(|id| self.server(id)) else { return false };
         let is_of_another =
-            |copy: &RecoveryPoint| copy.id == point && copy.profile.partition != server.profile.partition;
+            |copy: &RecoveryPoint| copy.id == point && copy.profile.customer != server.profile.customer;
         // A site runs a source's server for the same people.
         server.profile.engine == EngineKind::Lxc
             && self.source_server(server.id).is_none()

@@ -12,9 +12,10 @@ use crate::time::Timestamp;
 /// A partition allows or denies an address or a network at its own systems. This replaces its entry
 /// for that network on either list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionListed {
+pub struct CustomerListed {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Which of its lists.
     pub list: AddressList,
     /// The network; a single address is a full-length prefix.
@@ -25,9 +26,9 @@ pub struct PartitionListed {
     pub note: Text,
 }
 
-impl PartitionListed {
+impl CustomerListed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("list", self.list.name());
         out.word("network", self.network);
         out.word("until", self.until.map_or("removed".to_owned(), |until| until.to_string()));
@@ -37,18 +38,19 @@ impl PartitionListed {
 
 /// A user removed a network from a list of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionDelisted {
+pub struct CustomerDelisted {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Which of its lists.
     pub list: AddressList,
     /// The network.
     pub network: IpNet,
 }
 
-impl PartitionDelisted {
+impl CustomerDelisted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("list", self.list.name());
         out.word("network", self.network);
     }
@@ -56,18 +58,19 @@ impl PartitionDelisted {
 
 /// The blocks of an address do not apply at the systems of one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionUnblocked {
+pub struct CustomerUnblocked {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The blocked address.
     pub source: IpAddr,
     /// When this ends at the latest.
     pub until: Timestamp,
 }
 
-impl PartitionUnblocked {
+impl CustomerUnblocked {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.word("source", self.source);
         out.word("until", self.until);
     }
@@ -79,28 +82,30 @@ pub struct UnblockEnded {
     /// The address.
     pub source: IpAddr,
     /// The partition; `None`: every partition that has unblocked it.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
 }
 
 impl UnblockEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("source", self.source);
-        out.strings("partition", self.partition.as_slice());
+        out.strings("partition", self.customer.as_slice());
     }
 }
 
 /// A partition chose the countries that may reach its systems.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionCountriesSet {
+pub struct CustomerCountriesSet {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// Its countries.
     pub geo: GeoProtection,
 }
 
-impl PartitionCountriesSet {
+impl CustomerCountriesSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         self.geo.list_fields(out);
     }
 }
@@ -111,7 +116,8 @@ pub struct NetworkOffered {
     /// The network's name.
     pub name: String,
     /// The partition; `None`: the offer to all, also to later ones.
-    pub partition: Option<String>,
+    #[serde(rename = "partition")]
+    pub customer: Option<String>,
     /// Whether the offer is made, or withdrawn.
     pub is_offered: bool,
 }
@@ -119,16 +125,17 @@ pub struct NetworkOffered {
 impl NetworkOffered {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("network", &self.name);
-        out.strings("partition", self.partition.as_slice());
+        out.strings("partition", self.customer.as_slice());
         out.word("offered", self.is_offered);
     }
 }
 
 /// The users and tokens of a partition open nothing, and its servers do not run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionSuspended {
+pub struct CustomerSuspended {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The provider's reason; may be empty.
     pub reason: String,
     /// The servers that start when it is resumed.
@@ -137,9 +144,9 @@ pub struct PartitionSuspended {
     pub is_removed: bool,
 }
 
-impl PartitionSuspended {
+impl CustomerSuspended {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.string("reason", &self.reason);
         out.word("servers", self.running.len());
         out.word("removing", self.is_removed);
@@ -148,22 +155,25 @@ impl PartitionSuspended {
 
 /// The suspension of a partition is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionResumed {
+pub struct CustomerResumed {
     /// The partition.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
 }
 
-impl PartitionResumed {
+impl CustomerResumed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
     }
 }
 
 /// The provider has changed what he has written about a customer. An empty text is none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionDescribed {
+#[serde(rename = "PartitionDescribed")]
+pub struct CustomerDescribed {
     /// The customer.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// His name as people write it.
     pub display_name: String,
     /// The person to call or write to.
@@ -172,7 +182,7 @@ pub struct PartitionDescribed {
     pub note: String,
 }
 
-impl PartitionDescribed {
+impl CustomerDescribed {
     /// Stands for each character of a masked text. No person can enter it.
     const MASK: char = '\0';
 
@@ -190,7 +200,7 @@ impl PartitionDescribed {
 
     /// Contact and note name people, so they stay out of all that shows or exports fields.
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.string("partition", &self.partition);
+        out.string("partition", &self.customer);
         out.string("display_name", &self.display_name);
         out.word("contact_characters", self.contact.chars().count());
         out.word("note_characters", self.note.chars().count());

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use actuators::firewall::{Desired, Firewall, UseFastPath};
 use log_format::event::{GeoPolicy, GeoProtection};
-use projections::plan::partitions::PartitionRules;
+use projections::plan::customers::CustomerRules;
 use projections::spans::AddressRange;
 
 use super::world::{HERE, WIRE, isolated, nft, on_devices};
@@ -15,9 +15,9 @@ const fn only(address: IpAddr) -> AddressRange {
     AddressRange { first: address, last: address }
 }
 
-fn rules(partition: &str, systems: &[&str]) -> PartitionRules {
-    PartitionRules {
-        partition: partition.to_owned(),
+fn rules(customer: &str, systems: &[&str]) -> CustomerRules {
+    CustomerRules {
+        customer: customer.to_owned(),
         systems: systems.iter().map(|system| only(ip(system))).collect(),
         allowed: Vec::new(),
         unblocked: Vec::new(),
@@ -40,7 +40,7 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
         for (blocked, denied, family) in [("10.77.0.2", "10.77.0.3", 4), ("fd77::2", "fd77::3", 6)] {
             let with_systems = |systems: &[&str]| Desired {
                 blocked: [(ip(blocked), NOW.after(HOUR))].into(),
-                partitions: vec![PartitionRules {
+                customers: vec![CustomerRules {
                     unblocked: vec![ip(blocked)],
                     denied: vec![only(ip(denied))],
                     ..rules("city-bank", systems)
@@ -76,13 +76,13 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
         let (mut firewall, home) = (open(), projections::read_country("DE").unwrap());
         let networks = [(Some(home), "10.77.0.2"), (None, "10.77.0.4")];
         let networks = networks.map(|(country, last)| (country, vec![(ip("10.77.0.2"), ip(last))]));
-        firewall.set_partition_countries(networks.into()).unwrap();
+        firewall.set_customer_countries(networks.into()).unwrap();
         for (policy, passing, dropped) in
             [(GeoPolicy::Allow, "10.77.0.2", "10.77.0.3"), (GeoPolicy::Deny, "10.77.0.3", "10.77.0.2")]
         {
             let geo = GeoProtection { is_on: true, policy, countries: [home].into() };
-            let own = PartitionRules { geo, allowed: vec![only(ip("10.77.0.4"))], ..rules("acme", &HERE) };
-            load(&mut firewall, &Desired { partitions: vec![own], ..Desired::default() });
+            let own = CustomerRules { geo, allowed: vec![only(ip("10.77.0.4"))], ..rules("acme", &HERE) };
+            load(&mut firewall, &Desired { customers: vec![own], ..Desired::default() });
             world.is_dropped(&mut firewall, dropped, 5060, "partition_countries4");
             [passing, "10.77.0.4", "10.77.1.2"].into_iter().for_each(|source| world.passes(source, 5060));
         }
@@ -91,7 +91,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
 
 /// With `PALISADE_RULE_SETS`, it writes the rule sets that `make bench` compares into that folder.
 #[test]
-fn a_thousand_partitions_are_loaded_and_then_left_alone() {
+fn a_thousand_customers_are_loaded_and_then_left_alone() {
     const TEST: &str = "firewall::partitions::a_thousand_partitions_are_loaded_and_then_left_alone";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
@@ -100,7 +100,7 @@ fn a_thousand_partitions_are_loaded_and_then_left_alone() {
         let ten = |first, number: u32| {
             Vec::from_iter((0..10).map(|own| only(address(first, 20 * number + 2 * own))))
         };
-        let thousand = Vec::from_iter((0..1_000).map(|number| PartitionRules {
+        let thousand = Vec::from_iter((0..1_000).map(|number| CustomerRules {
             systems: vec![only(address(0x0a00_0001, 2 * number))],
             allowed: ten(0xc612_0000, number),
             denied: ten(0xc613_0000, number),
@@ -110,11 +110,11 @@ fn a_thousand_partitions_are_loaded_and_then_left_alone() {
             blocked: (0..10_000).map(|number| (sources(number), NOW.after(HOUR))).collect(),
             ..Desired::default()
         };
-        let lists = Desired { partitions: thousand, ..none.clone() };
+        let lists = Desired { customers: thousand, ..none.clone() };
         let (mut elsewhere, mut own) = (lists.clone(), Desired { blocked: [].into(), ..lists.clone() });
         let all = AddressRange { first: sources(0), last: sources(9_999) };
-        elsewhere.partitions[1].allowed.push(all);
-        own.partitions[0].denied.push(all);
+        elsewhere.customers[1].allowed.push(all);
+        own.customers[0].denied.push(all);
 
         let mut firewall = open();
         for (name, desired) in
@@ -123,7 +123,7 @@ fn a_thousand_partitions_are_loaded_and_then_left_alone() {
             load(&mut firewall, &desired);
             let handles = || nft(&["--terse", "--handle", "--stateless", "list", "ruleset"]);
             let loaded = handles();
-            assert_eq!(loaded.matches("chain partition_customer_").count(), desired.partitions.len());
+            assert_eq!(loaded.matches("chain partition_customer_").count(), desired.customers.len());
             assert!(firewall.converge(&desired, NOW).unwrap().is_none() && handles() == loaded, "{name}");
             if let Some(folder) = std::env::var_os("PALISADE_RULE_SETS") {
                 std::fs::write(Path::new(&folder).join(name), nft(&["list", "ruleset"])).unwrap();

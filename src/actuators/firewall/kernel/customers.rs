@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::Country;
-use projections::plan::partitions::PartitionRules;
+use projections::plan::customers::CustomerRules;
 
 use super::super::contents::CountryNetworks;
-use super::super::partition_script::{self, Chains, PARTITIONS, is_of_partitions};
+use super::super::customer_script::{self, Chains, CUSTOMERS, is_of_customers};
 use super::super::ranges::{Range, Ranges};
 use super::super::script::Script;
 use super::super::sets::{Family, List, SetId};
@@ -20,8 +20,8 @@ use super::{Kernel, Passing};
 
 /// The wanted rules of partitions.
 #[derive(Debug, Default)]
-pub(super) struct Partitions {
-    rules: Vec<PartitionRules>,
+pub(super) struct WantedCustomerRules {
+    rules: Vec<CustomerRules>,
     /// The sources that some partition lets through.
     pub(super) passing: Passing,
     countries: CountryNetworks,
@@ -41,10 +41,10 @@ struct Installed {
     sets: BTreeSet<String>,
 }
 
-impl Partitions {
-    pub(super) fn set_rules(&mut self, rules: &[PartitionRules]) {
+impl WantedCustomerRules {
+    pub(super) fn set_rules(&mut self, rules: &[CustomerRules]) {
         let (mut v4, mut v6) = (Ranges::default(), Ranges::default());
-        for range in rules.iter().flat_map(PartitionRules::passing) {
+        for range in rules.iter().flat_map(CustomerRules::passing) {
             let ranges = if range.first.is_ipv4() { &mut v4 } else { &mut v6 };
             ranges.insert_range(Range::spanning(range.first, range.last));
         }
@@ -58,20 +58,20 @@ impl Partitions {
 
 impl Kernel {
     /// Whether a former run has left chains of partitions.
-    pub(super) fn has_partition_chains(&mut self) -> Result<bool, NetlinkError> {
+    pub(super) fn has_customer_chains(&mut self) -> Result<bool, NetlinkError> {
         let table_ref = inspect::table_ref(&self.layout);
         let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
-        Ok(chains.iter().any(|chain| chain.name == PARTITIONS))
+        Ok(chains.iter().any(|chain| chain.name == CUSTOMERS))
     }
 
-    pub(in super::super) fn set_partition_countries(
+    pub(in super::super) fn set_customer_countries(
         &mut self,
         networks: CountryNetworks,
     ) -> Result<(), FirewallError> {
-        let Partitions { countries, loaded, .. } = &mut self.partitions;
+        let WantedCustomerRules { countries, loaded, .. } = &mut self.customers;
         loaded.retain(|country, _| networks.get(country) == countries.get(country));
         *countries = networks;
-        self.converge_partitions()
+        self.converge_customers()
     }
 
     /// The blocked sources that some partition lets through, and for how long they are blocked.
@@ -85,7 +85,7 @@ impl Kernel {
         let blocked = [&desired.blocked, &desired.provisional, &self.provisional].into_iter().flatten();
         for (address, until) in blocked.map(|(address, until)| (address.to_canonical(), until)) {
             let is_wanted = Family::of(address) == family
-                && self.partitions.passing.hold(address)
+                && self.customers.passing.hold(address)
                 && !self.passing.hold(address);
             if let Some(left) = super::timeout(until.since(now)).filter(|_| is_wanted) {
                 let longest: &mut Option<_> = wanted.entry(super::Single::new(address, 0)).or_default();
@@ -96,39 +96,39 @@ impl Kernel {
     }
 
     /// Writes the chains that differ, makes the sets that are missing, and removes the rest.
-    pub(super) fn converge_partitions(&mut self) -> Result<(), FirewallError> {
-        let wants_none = self.partitions.rules.is_empty() && self.partitions.countries.is_empty();
-        if !self.partitions.is_known || (wants_none && self.partitions.is_clean) {
+    pub(super) fn converge_customers(&mut self) -> Result<(), FirewallError> {
+        let wants_none = self.customers.rules.is_empty() && self.customers.countries.is_empty();
+        if !self.customers.is_known || (wants_none && self.customers.is_clean) {
             return Ok(());
         }
         let installed =
-            self.installed_partitions().map_err(FirewallError::netlink("read the rules of partitions"))?;
+            self.installed_customers().map_err(FirewallError::netlink("read the rules of partitions"))?;
         let is_there = |country| sets_of(country).iter().all(|set| installed.sets.contains(set.name()));
-        self.partitions.loaded.retain(|country, _| is_there(*country));
-        let is_loaded = |country| self.partitions.left(country) == Some(0);
+        self.customers.loaded.retain(|country, _| is_there(*country));
+        let is_loaded = |country| self.customers.left(country) == Some(0);
         let chains =
-            partition_script::chains(&self.partitions.rules, &self.layout.traffic().block_ports, is_loaded);
-        let script = self.changes_of_partitions(&chains, &installed);
+            customer_script::chains(&self.customers.rules, &self.layout.traffic().block_ports, is_loaded);
+        let script = self.changes_of_customers(&chains, &installed);
         if !script.text().is_empty() {
             nft::run(script.text())?;
             self.netlink.adopt_change();
         }
-        for country in self.partitions.countries.keys() {
-            self.partitions.loaded.entry(*country).or_default();
+        for country in self.customers.countries.keys() {
+            self.customers.loaded.entry(*country).or_default();
         }
         // Some kernels release a chain only a moment after its last rule; the next time it goes.
-        let script = self.removals_of_partitions(&chains, &installed);
+        let script = self.removals_of_customers(&chains, &installed);
         let is_removed = script.text().is_empty() || nft::run(script.text()).is_ok();
         if is_removed && !script.text().is_empty() {
             self.netlink.adopt_change();
         }
-        self.partitions.is_clean = wants_none && is_removed;
+        self.customers.is_clean = wants_none && is_removed;
         Ok(())
     }
 
     /// Loads a few more ranges of the partitions' countries; returns how many are left.
-    pub(super) fn step_partition_countries(&mut self) -> Result<usize, FirewallError> {
-        let Partitions { countries, loaded, .. } = &mut self.partitions;
+    pub(super) fn step_customer_countries(&mut self) -> Result<usize, FirewallError> {
+        let WantedCustomerRules { countries, loaded, .. } = &mut self.customers;
         let mut unloaded = loaded.iter_mut().filter_map(|(country, count)| {
             Some((*country, countries.get(country)?.get(*count..).filter(|rest| !rest.is_empty())?, count))
         });
@@ -149,15 +149,15 @@ impl Kernel {
             Err(error) => return Err(FirewallError::Transaction(error)),
         }
         if left == 0 {
-            self.converge_partitions()?;
+            self.converge_customers()?;
         }
         Ok(left)
     }
 
-    fn installed_partitions(&mut self) -> Result<Installed, NetlinkError> {
+    fn installed_customers(&mut self) -> Result<Installed, NetlinkError> {
         let table_ref = inspect::table_ref(&self.layout);
         let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
-        let own = chains.into_iter().filter(|chain| is_of_partitions(&chain.name));
+        let own = chains.into_iter().filter(|chain| is_of_customers(&chain.name));
         let mut chains = BTreeMap::from_iter(own.map(|chain| (chain.name, Vec::new())));
         self.netlink
             .list(Verb::GetRule, table_ref, |rule| {
@@ -169,13 +169,13 @@ impl Kernel {
                 _ = chains.entry(chain).and_modify(|comments| comments.push(comment))
             });
         let sets = self.netlink.list(Verb::GetSet, table_ref, parse::set)?.into_iter().map(|set| set.name);
-        Ok(Installed { chains, sets: sets.filter(|name| is_of_partitions(name)).collect() })
+        Ok(Installed { chains, sets: sets.filter(|name| is_of_customers(name)).collect() })
     }
 
     /// One transaction that adds and rewrites, and empties the chains that are not wanted.
-    fn changes_of_partitions(&self, chains: &Chains, installed: &Installed) -> Script {
+    fn changes_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let (mut script, at) = (Script::new(), self.table_text());
-        let Partitions { countries, loaded, .. } = &self.partitions;
+        let WantedCustomerRules { countries, loaded, .. } = &self.customers;
         for set in countries.keys().filter(|country| !loaded.contains_key(country)).copied().flat_map(sets_of)
         {
             match installed.sets.contains(set.name()) {
@@ -183,7 +183,7 @@ impl Kernel {
                 false => script.set(&self.layout, set),
             }
         }
-        let hashed = chains.iter().map(|(name, rules)| (name, rules, partition_script::hash(rules)));
+        let hashed = chains.iter().map(|(name, rules)| (name, rules, customer_script::hash(rules)));
         let changed = Vec::from_iter(hashed.filter(|(name, rules, hash)| {
             let held = installed.chains.get(*name);
             !held.is_some_and(|held| {
@@ -205,12 +205,12 @@ impl Kernel {
         script
     }
 
-    fn removals_of_partitions(&self, chains: &Chains, installed: &Installed) -> Script {
+    fn removals_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let (mut script, at) = (Script::new(), self.table_text());
         for name in installed.chains.keys().filter(|name| !chains.contains_key(*name)) {
             script.line(format_args!("delete chain {at} {name}"));
         }
-        let wanted = self.partitions.countries.keys().copied().flat_map(sets_of).map(SetId::name);
+        let wanted = self.customers.countries.keys().copied().flat_map(sets_of).map(SetId::name);
         let wanted = BTreeSet::from_iter(wanted);
         for name in installed.sets.iter().filter(|name| !wanted.contains(name.as_str())) {
             script.line(format_args!("delete set {at} {name}"));

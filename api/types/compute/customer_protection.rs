@@ -7,12 +7,13 @@ use crate::Time;
 /// What applies to an address at the systems of one partition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionAddress {
-    pub partition: String,
+#[serde(rename = "PartitionAddress", default)]
+pub struct CustomerAddress {
+    #[serde(rename = "partition")]
+    pub customer: String,
     pub address: String,
     pub country: Option<String>,
-    pub outcome: PartitionOutcome,
+    pub outcome: CustomerOutcome,
     /// Whether phones or a trunk of the partition have worked from the address.
     pub has_phones: bool,
     /// Whether some of its packets are dropped there.
@@ -41,8 +42,8 @@ pub struct BlockCause {
 /// A block that concerns a partition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionBlock {
+#[serde(rename = "PartitionBlock", default)]
+pub struct CustomerBlock {
     /// An address, or an IPv6 network.
     pub address: String,
     /// The one port that is blocked.
@@ -59,7 +60,7 @@ pub struct PartitionBlock {
     /// Whether phones or a trunk of the partition have worked from the address.
     pub has_phones: bool,
     /// What applies at the partition's systems: as in the explanation of an address.
-    pub outcome: PartitionOutcome,
+    pub outcome: CustomerOutcome,
     pub can_unblock: bool,
 }
 
@@ -83,8 +84,8 @@ pub struct ForgottenLine {
 /// An entry on a list of a partition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionListEntry {
+#[serde(rename = "PartitionListEntry", default)]
+pub struct CustomerListEntry {
     /// A network, or a single address.
     pub network: String,
     pub since: Time,
@@ -96,8 +97,8 @@ pub struct PartitionListEntry {
 /// The countries that may reach the systems of a partition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PartitionCountries {
+#[serde(rename = "PartitionCountries", default)]
+pub struct CustomerCountries {
     /// off; allow: only these countries; deny: all but these.
     pub policy: CountryPolicy,
     /// Two letters each, such as DE.
@@ -108,16 +109,16 @@ pub struct PartitionCountries {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostPartitionUnblock {
+#[serde(rename = "PostPartitionUnblock", deny_unknown_fields)]
+pub struct PostCustomerUnblock {
     /// 1 to 200. Those that are not blocked are left out, unless none is.
     pub addresses: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostPartitionEntries {
+#[serde(rename = "PostPartitionEntries", deny_unknown_fields)]
+pub struct PostCustomerEntries {
     /// 1 to 200 addresses or networks. Each leaves the other list.
     pub networks: Vec<String>,
     /// For how long; without it, until a user removes them.
@@ -129,16 +130,16 @@ pub struct PostPartitionEntries {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PostPartitionRemoval {
+#[serde(rename = "PostPartitionRemoval", deny_unknown_fields)]
+pub struct PostCustomerRemoval {
     /// 1 to 200 entries of the list.
     pub networks: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PutPartitionCountries {
+#[serde(rename = "PutPartitionCountries", deny_unknown_fields)]
+pub struct PutCustomerCountries {
     /// off; allow: only these countries; deny: all but these.
     pub policy: CountryPolicy,
     /// Up to 64, with two letters each.
@@ -148,7 +149,7 @@ pub struct PutPartitionCountries {
 
 words! {
     /// What applies to an address at the systems of a partition.
-    PartitionOutcome {
+    CustomerOutcome {
         Open = "open",
         Allowed = "allowed",
         Unblocked = "unblocked",

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// A command about the partition that stands beside it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PartitionCommand {
+pub enum CustomerCommand {
     /// Let these blocked addresses reach its systems, and remove them from its denylist.
     Unblock(Vec<IpAddr>),
     /// Put networks on one of its lists.

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use api_types::compute::{Health, HealthState, Partition, PartitionCounts, PartitionList};
+use api_types::compute::{Health, HealthState, Customer, CustomerCounts, CustomerList};
 use log_format::event::Privilege;
 use projections::decide::Rights;
 use projections::read::SortOrder;
@@ -24,7 +24,7 @@ pub(super) const ROUTES: &[Route] =
     &[Route::get("/partitions", |call| Box::pin(list(call))).paged().needs(Permission::SignedIn)];
 
 type Filter = fn(&Health) -> bool;
-type Sort = fn(&mut [Partition], SortOrder);
+type Sort = fn(&mut [Customer], SortOrder);
 
 /// The values of `only`, in the order of their counts.
 const FILTERS: [(&str, Filter); 2] = [("trouble", has_trouble), ("unsafe", |health| !health.safe)];
@@ -83,10 +83,10 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let state = page::parse_word("state", state.as_deref(), &["active", "suspended", "removing"])?;
     let has_health = (health || sorts_by_health || only.is_some()) && rights.has(Privilege::ServerRead);
     let seen =
-        FetchedHealth::of(&call.app, &context, |server| has_health && rights.reaches(&server.profile.partition)).await;
+        FetchedHealth::of(&call.app, &context, |server| has_health && rights.reaches(&server.profile.customer)).await;
     let cluster = context.cluster();
     context.json(&seen.view(&context, |shown| {
-        let mut rows = partitions(shown, rights);
+        let mut rows = customers(shown, rights);
         rows.retain(|row| {
             state.is_none_or(|state| row.state.as_str() == state)
                 && (shown.finds_customer(&search, &row.name)
@@ -101,7 +101,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             sort(&mut rows, order);
         }
         let list = call.pages.page((shown.views, shown.now), (rows, page), |row| row.name.clone());
-        PartitionList {
+        CustomerList {
             items: list.items,
             total: list.total,
             as_of: list.as_of,
@@ -111,29 +111,29 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-fn partitions(shown: ComputeView<'_>, rights: &Rights) -> Vec<Partition> {
+fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let mut servers = BTreeMap::<&str, usize>::new();
-    shown.compute.servers().for_each(|server| *servers.entry(&server.profile.partition).or_default() += 1);
-    let row = |name: &str| Partition {
+    shown.compute.servers().for_each(|server| *servers.entry(&server.profile.customer).or_default() += 1);
+    let row = |name: &str| Customer {
         name: name.to_owned(),
         display_name: shown.display_name(name),
         contact: shown.text_about(name, |own| &own.contact),
         health: None,
         users: shown.views.accounts.member_count(name),
         servers: servers.get(name).copied().unwrap_or(0),
-        state: shown.partition_state(name),
+        state: shown.customer_state(name),
     };
-    shown.views.accounts.partitions().filter(|name| rights.reaches(name)).map(row).collect()
+    shown.views.accounts.customers().filter(|name| rights.reaches(name)).map(row).collect()
 }
 
-fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Partition]) -> PartitionCounts {
+fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Customer]) -> CustomerCounts {
     let mut owned: BTreeMap<String, Vec<ServerRow<'_>>> =
         rows.iter().map(|row| (row.name.clone(), Vec::new())).collect();
     let servers =
-        shown.rows(shown.compute.servers().filter(|server| owned.contains_key(&server.profile.partition)));
+        shown.rows(shown.compute.servers().filter(|server| owned.contains_key(&server.profile.customer)));
     let failing_over = shown.failing_over(&servers, cluster);
     for server in servers {
-        if let Some(own) = owned.get_mut(&server.server.profile.partition) {
+        if let Some(own) = owned.get_mut(&server.server.profile.customer) {
             own.push(server);
         }
     }
@@ -142,5 +142,5 @@ fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Partiti
     }
     let [trouble, not_safe] =
         FILTERS.map(|(_, keeps)| rows.iter().filter(|row| row.health.as_ref().is_some_and(keeps)).count());
-    PartitionCounts { all: rows.len(), trouble, not_safe }
+    CustomerCounts { all: rows.len(), trouble, not_safe }
 }

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use log_format::event::{Country, GeoPolicy, GeoProtection, PortRange};
-use projections::plan::partitions::PartitionRules;
+use projections::plan::customers::CustomerRules;
 use projections::spans::AddressRange;
 use sha2::{Digest, Sha256};
 
@@ -20,13 +20,13 @@ use super::script::{ports, protocol};
 use super::sets::{Family, List, SetId};
 
 /// The chain to which the main one jumps.
-pub(super) const PARTITIONS: &str = "partitions";
+pub(super) const CUSTOMERS: &str = "partitions";
 /// The counters of these chains' drop rules.
 pub(super) const COUNTERS: [&str; 4] =
     ["partition_denied4", "partition_denied6", "partition_countries4", "partition_countries6"];
 
 /// Whether a chain or a set is one of these.
-pub(super) fn is_of_partitions(name: &str) -> bool {
+pub(super) fn is_of_customers(name: &str) -> bool {
     // A name from the kernel goes into the script that deletes it.
     name.starts_with("partition") && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
@@ -42,30 +42,30 @@ pub fn sets_of(geo: &GeoProtection) -> impl Iterator<Item = Option<Country>> {
 /// The chains for these partitions. Countries whose sets are not loaded have no rule: a country
 /// that is half there would be dropped by an allowlist.
 pub(super) fn chains(
-    partitions: &[PartitionRules],
+    customers: &[CustomerRules],
     block_ports: &[PortRange],
     is_loaded: impl Fn(Option<Country>) -> bool,
 ) -> Chains {
     let (mut chains, mut jumps) = (Chains::new(), Vec::new());
-    for partition in partitions {
-        let mut rules = list_rules(partition);
-        if partition.geo.is_on && sets_of(&partition.geo).all(&is_loaded) {
-            let of_countries = country_rules(&partition.geo, block_ports);
+    for customer in customers {
+        let mut rules = list_rules(customer);
+        if customer.geo.is_on && sets_of(&customer.geo).all(&is_loaded) {
+            let of_countries = country_rules(&customer.geo, block_ports);
             let name = format!("partitions_countries_{}", hash(&of_countries));
             rules.push(format!("jump {name}"));
             chains.insert(name, of_countries);
         }
-        let safe = partition.partition.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+        let safe = customer.customer.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
         let name = format!("partition_{safe}");
-        jumps.extend(partition.systems.iter().map(|range| (*range, format!(" : jump {name}"))));
+        jumps.extend(customer.systems.iter().map(|range| (*range, format!(" : jump {name}"))));
         chains.insert(name, rules);
     }
-    if !partitions.is_empty() {
+    if !customers.is_empty() {
         let rules = Family::ALL.into_iter().filter_map(|family| {
             let elements = elements(jumps.iter().map(|(range, jump)| (*range, jump.as_str())), family)?;
             Some(format!("{} daddr vmap {elements}", protocol(family)))
         });
-        chains.insert(PARTITIONS.to_owned(), rules.collect());
+        chains.insert(CUSTOMERS.to_owned(), rules.collect());
     }
     chains
 }
@@ -75,12 +75,12 @@ pub(super) fn hash(rules: &[String]) -> String {
     data_encoding::HEXLOWER.encode(Sha256::digest(rules.join("\n")).split_at(8).0)
 }
 
-fn list_rules(partition: &PartitionRules) -> Vec<String> {
+fn list_rules(customer: &CustomerRules) -> Vec<String> {
     let [denied4, denied6, ..] = COUNTERS;
     let of_family = |(family, counter): (Family, &str)| {
         let source = protocol(family);
-        let passing = elements(partition.passing().map(|range| (range, "")), family);
-        let denied = elements(partition.denied.iter().map(|range| (*range, "")), family);
+        let passing = elements(customer.passing().map(|range| (range, "")), family);
+        let denied = elements(customer.denied.iter().map(|range| (*range, "")), family);
         [
             passing.map(|passing| format!("{source} saddr {passing} accept")),
             denied.map(|denied| format!("{source} saddr {denied} counter name \"{counter}\" drop")),

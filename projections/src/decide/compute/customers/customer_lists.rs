@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, Event, GeoPolicy, GeoProtection, PartitionCountriesSet, PartitionDelisted, PartitionListed,
-    PartitionUnblocked, Privilege, Text,
+    AddressList, Event, GeoPolicy, GeoProtection, CustomerCountriesSet, CustomerDelisted, CustomerListed,
+    CustomerUnblocked, Privilege, Text,
 };
 
 use crate::address::{canonical, canonical_network, shown, special_within};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::kept::KeptCustomer;
-use crate::decide::compute::state::partition_lists::{NO_LISTS, PartitionEntry, PartitionLists, Unblock};
+use crate::decide::compute::state::customer_lists::{NO_LISTS, CustomerEntry, CustomerLists, Unblock};
 use crate::decide::precedence::verdict;
 use crate::decide::{MAX_BLOCK_SECONDS, MAX_UNBLOCKED, Refused, Verdict};
 
 /// The most entries on the two lists of a partition, and the most unblocks.
-pub const MAX_PARTITION_ENTRIES: usize = 256;
+pub const MAX_CUSTOMER_ENTRIES: usize = 256;
 /// The most countries that a partition names. Each is a rule for its signalling.
 const MAX_COUNTRIES: usize = 64;
 /// The widest networks on a partition's allowlist, for IPv4 and IPv6: the largest range of a
@@ -31,45 +31,45 @@ const SHORTEST_UNBLOCK: Duration = Duration::from_secs(86_400);
 
 impl Compute {
     /// What a partition has decided for its systems.
-    pub fn lists_of(&self, partition: &str) -> &PartitionLists {
-        self.lists.by_partition.get(partition).unwrap_or(&NO_LISTS)
+    pub fn lists_of(&self, customer: &str) -> &CustomerLists {
+        self.lists.by_customer.get(customer).unwrap_or(&NO_LISTS)
     }
 
     /// The partitions that have decided anything for their systems.
-    pub fn partition_lists(&self) -> impl Iterator<Item = (&str, &PartitionLists)> {
-        self.lists.by_partition.iter().map(|(partition, lists)| (partition.as_str(), lists))
+    pub fn customer_lists(&self) -> impl Iterator<Item = (&str, &CustomerLists)> {
+        self.lists.by_customer.iter().map(|(customer, lists)| (customer.as_str(), lists))
     }
 
-    pub(crate) fn has_partition_lists(&self) -> bool {
-        !self.lists.by_partition.is_empty()
+    pub(crate) fn has_customer_lists(&self) -> bool {
+        !self.lists.by_customer.is_empty()
     }
 
     /// The partitions that have unblocked an address. Some of these unblocks may have ended.
     pub(crate) fn unblocks_of(&self, address: IpAddr) -> impl Iterator<Item = (&str, Unblock)> {
-        let partitions = self.lists.by_address.get(&address).into_iter().flatten();
-        partitions.filter_map(move |name| Some((name.as_str(), *self.lists_of(name).unblocks.get(&address)?)))
+        let customers = self.lists.by_address.get(&address).into_iter().flatten();
+        customers.filter_map(move |name| Some((name.as_str(), *self.lists_of(name).unblocks.get(&address)?)))
     }
 }
 
 impl Rules<'_> {
     /// Addresses that are not blocked are left out, unless none is.
-    pub(super) fn unblock_for(&self, partition: &str, sources: Vec<IpAddr>) -> Decided {
-        self.require_customer(partition, Privilege::SipBlock)?;
+    pub(super) fn unblock_for(&self, customer: &str, sources: Vec<IpAddr>) -> Decided {
+        self.require_customer(customer, Privilege::SipBlock)?;
         let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
-        let decided = sources.iter().map(|source| self.unblock_one(partition, *source));
+        let decided = sources.iter().map(|source| self.unblock_one(customer, *source));
         let events = decided.collect::<Result<Vec<_>, _>>()?.concat();
-        let (lists, now) = (self.compute.lists_of(partition), self.now.log);
+        let (lists, now) = (self.compute.lists_of(customer), self.now.log);
         let is_new = |source: &&IpAddr| lists.unblock(**source, now).is_none();
-        if MAX_PARTITION_ENTRIES < lists.unblocks(now).count() + sources.iter().filter(is_new).count() {
+        if MAX_CUSTOMER_ENTRIES < lists.unblocks(now).count() + sources.iter().filter(is_new).count() {
             let detail = format!(
-                "{partition} can have {MAX_PARTITION_ENTRIES} unblocked addresses; allow their network"
+                "{customer} can have {MAX_CUSTOMER_ENTRIES} unblocked addresses; allow their network"
             );
             return Err(Refused::Conflict("list_full", detail));
         }
         match sources.first().filter(|_| events.is_empty()) {
             Some(source) => Err(Refused::Conflict(
                 "not_listed",
-                format!("{source} is not blocked at the systems of {partition}"),
+                format!("{source} is not blocked at the systems of {customer}"),
             )),
             None => Ok(events),
         }
@@ -77,7 +77,7 @@ impl Rules<'_> {
 
     /// The unblocks that a returning customer had, if their addresses are still blocked, and by no
     /// block that has begun since his removal.
-    pub(super) fn unblock_again(&self, partition: &str, customer: &KeptCustomer) -> Vec<Event> {
+    pub(super) fn unblock_again(&self, customer_name: &str, customer: &KeptCustomer) -> Vec<Event> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
         let still_applies = |(source, _): &(IpAddr, Unblock)| {
@@ -88,34 +88,34 @@ impl Rules<'_> {
             last_start.is_some_and(|start| start <= customer.removed_at)
         };
         let event = |(source, unblock): (IpAddr, Unblock)| {
-            Event::from(PartitionUnblocked { partition: partition.to_owned(), source, until: unblock.until })
+            Event::from(CustomerUnblocked { customer: customer_name.to_owned(), source, until: unblock.until })
         };
         customer.lists().unblocks(now).filter(still_applies).map(event).collect()
     }
 
-    fn unblock_one(&self, partition: &str, source: IpAddr) -> Decided {
-        let (now, network, partition) = (self.now.log, IpNet::from(source), partition.to_owned());
+    fn unblock_one(&self, customer: &str, source: IpAddr) -> Decided {
+        let (now, network, customer) = (self.now.log, IpNet::from(source), customer.to_owned());
         let held = self.model.held(source, None, now);
         if let Verdict::Denied { .. } = verdict(&held) {
             let detail =
                 format!("{source} is on the provider's denylist, which holds for all; ask your provider");
             return Err(Refused::Conflict("denied_by_provider", detail));
         }
-        let entries = self.compute.lists_of(&partition).entries(now);
+        let entries = self.compute.lists_of(&customer).entries(now);
         let around = Vec::from_iter(entries.filter(|(listed, _)| listed.contains(&source)));
-        let is_denial = |(_, entry): &&(IpNet, &PartitionEntry)| entry.list == AddressList::Deny;
+        let is_denial = |(_, entry): &&(IpNet, &CustomerEntry)| entry.list == AddressList::Deny;
         let is_denied = around.last().filter(is_denial).is_some();
         let wider = around.iter().rfind(|(listed, _)| *listed != network).filter(is_denial);
         if let Some((wider, _)) = wider.filter(|_| is_denied) {
             let detail =
-                format!("{source} is in {wider} on the denylist of {partition}; remove that, or allow it");
+                format!("{source} is in {wider} on the denylist of {customer}; remove that, or allow it");
             return Err(Refused::Conflict("denied_by_network", detail));
         }
         let list = AddressList::Deny;
         let delisted =
-            is_denied.then(|| PartitionDelisted { partition: partition.clone(), list, network }.into());
+            is_denied.then(|| CustomerDelisted { customer: customer.clone(), list, network }.into());
         let ports = self.model.addresses.blocks.port_blocks(source, now).map(|(_, block)| block.until);
-        let is_own = |system| self.model.owners().of(system) == Some(partition.as_str());
+        let is_own = |system| self.model.owners().of(system) == Some(customer.as_str());
         let at_systems = self.model.addresses.blocks.at_systems(source, now);
         let at_own = at_systems.filter(|block| block.system.is_some_and(is_own)).map(|block| block.until);
         let end = ports
@@ -124,18 +124,18 @@ impl Rules<'_> {
             .max()
             .filter(|_| held.allowed.is_none());
         let until = end.map(|end| end.max(now.after(SHORTEST_UNBLOCK)));
-        let unblocked = until.map(|until| Event::from(PartitionUnblocked { partition, source, until }));
+        let unblocked = until.map(|until| Event::from(CustomerUnblocked { customer, source, until }));
         Ok(delisted.into_iter().chain(unblocked).collect())
     }
 
     pub(super) fn list_for(
         &self,
-        partition: &str,
+        customer: &str,
         list: AddressList,
         networks: Vec<IpNet>,
         (seconds, note): (Option<u64>, Text),
     ) -> Decided {
-        self.require_customer(partition, Privilege::SipLists)?;
+        self.require_customer(customer, Privilege::SipLists)?;
         let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
         networks.iter().try_for_each(|network| check_network(list, network))?;
         if let Some(seconds) = seconds.filter(|seconds| !(1..=MAX_BLOCK_SECONDS).contains(seconds)) {
@@ -143,25 +143,25 @@ impl Rules<'_> {
                 format!("is not from 1 to {MAX_BLOCK_SECONDS}; leave it out for an entry without an end");
             return Err(Refused::invalid("seconds", &seconds.to_string(), advice));
         }
-        let staying = self.compute.lists_of(partition).entries(self.now.log);
-        if MAX_PARTITION_ENTRIES
+        let staying = self.compute.lists_of(customer).entries(self.now.log);
+        if MAX_CUSTOMER_ENTRIES
             < staying.filter(|(listed, _)| !networks.contains(listed)).count() + networks.len()
         {
             let detail =
-                format!("the lists of {partition} hold {MAX_PARTITION_ENTRIES} entries; remove some first");
+                format!("the lists of {customer} hold {MAX_CUSTOMER_ENTRIES} entries; remove some first");
             return Err(Refused::Conflict("list_full", detail));
         }
         let until = seconds.map(|seconds| self.now.log.after(Duration::from_secs(seconds)));
         // An entry that is added again without a note keeps the one that it has.
         let note_of = |network: IpNet| {
-            let mut entries = self.compute.lists_of(partition).entries(self.now.log);
+            let mut entries = self.compute.lists_of(customer).entries(self.now.log);
             match entries.find(|(listed, entry)| *listed == network && entry.list == list) {
                 Some((_, entry)) if note.is_empty() => entry.note.clone(),
                 Some(_) | None => note.clone(),
             }
         };
-        let listed = |network| PartitionListed {
-            partition: partition.to_owned(),
+        let listed = |network| CustomerListed {
+            customer: customer.to_owned(),
             list,
             network,
             until,
@@ -170,21 +170,21 @@ impl Rules<'_> {
         Ok(networks.into_iter().map(|network| listed(network).into()).collect())
     }
 
-    pub(super) fn delist_for(&self, partition: &str, list: AddressList, networks: Vec<IpNet>) -> Decided {
-        self.require_customer(partition, Privilege::SipLists)?;
+    pub(super) fn delist_for(&self, customer: &str, list: AddressList, networks: Vec<IpNet>) -> Decided {
+        self.require_customer(customer, Privilege::SipLists)?;
         let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
         let delisted = |network: IpNet| {
-            let mut entries = self.compute.lists_of(partition).entries(self.now.log);
+            let mut entries = self.compute.lists_of(customer).entries(self.now.log);
             if !entries.any(|(listed, entry)| listed == network && entry.list == list) {
                 return Err(Refused::NotFound("list entry", shown(&network)));
             }
-            Ok(PartitionDelisted { partition: partition.to_owned(), list, network }.into())
+            Ok(CustomerDelisted { customer: customer.to_owned(), list, network }.into())
         };
         networks.into_iter().map(delisted).collect()
     }
 
-    pub(super) fn set_countries_for(&self, partition: &str, mut geo: GeoProtection) -> Decided {
-        self.require_customer(partition, Privilege::SipLists)?;
+    pub(super) fn set_countries_for(&self, customer: &str, mut geo: GeoProtection) -> Decided {
+        self.require_customer(customer, Privilege::SipLists)?;
         geo.countries.sort();
         geo.countries.dedup();
         if let Some(extra) = geo.countries.get(MAX_COUNTRIES) {
@@ -194,9 +194,9 @@ impl Rules<'_> {
         if geo.is_on && geo.policy == GeoPolicy::Allow && geo.countries.is_empty() {
             return Err(Refused::invalid("countries", "", "would allow no country; name one, such as DE"));
         }
-        let is_new = self.compute.lists_of(partition).geo != geo;
+        let is_new = self.compute.lists_of(customer).geo != geo;
         Ok(Vec::from_iter(
-            is_new.then(|| PartitionCountriesSet { partition: partition.to_owned(), geo }.into()),
+            is_new.then(|| CustomerCountriesSet { customer: customer.to_owned(), geo }.into()),
         ))
     }
 }

@@ -5,13 +5,13 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, GeoPolicy, GeoProtection, PartitionCountriesSet, PartitionDelisted, PartitionListed,
-    PartitionUnblocked, Text, UnblockEnded,
+    AddressList, GeoPolicy, GeoProtection, CustomerCountriesSet, CustomerDelisted, CustomerListed,
+    CustomerUnblocked, Text, UnblockEnded,
 };
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-pub(in crate::decide::compute) static NO_LISTS: PartitionLists = PartitionLists {
+pub(in crate::decide::compute) static NO_LISTS: CustomerLists = CustomerLists {
     entries: BTreeMap::new(),
     unblocks: BTreeMap::new(),
     geo: GeoProtection { is_on: false, policy: GeoPolicy::Deny, countries: Vec::new() },
@@ -19,7 +19,8 @@ pub(in crate::decide::compute) static NO_LISTS: PartitionLists = PartitionLists 
 
 /// An entry on one of a partition's lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionEntry {
+#[serde(rename = "PartitionEntry")]
+pub struct CustomerEntry {
     /// The list.
     pub list: AddressList,
     /// When it was made.
@@ -41,22 +42,23 @@ pub struct Unblock {
 
 /// What a partition has decided for its systems. What has ended stays until its next change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionLists {
-    pub(in crate::decide::compute) entries: BTreeMap<IpNet, PartitionEntry>,
+#[serde(rename = "PartitionLists")]
+pub struct CustomerLists {
+    pub(in crate::decide::compute) entries: BTreeMap<IpNet, CustomerEntry>,
     pub(in crate::decide::compute) unblocks: BTreeMap<IpAddr, Unblock>,
     /// The countries that may reach its systems.
     pub geo: GeoProtection,
 }
 
-impl PartitionLists {
+impl CustomerLists {
     /// The entries of both lists at `now`, in order of their networks.
-    pub fn entries(&self, now: Timestamp) -> impl Iterator<Item = (IpNet, &PartitionEntry)> {
+    pub fn entries(&self, now: Timestamp) -> impl Iterator<Item = (IpNet, &CustomerEntry)> {
         let live = self.entries.iter().filter(move |(_, entry)| entry.until.is_none_or(|until| now < until));
         live.map(|(network, entry)| (*network, entry))
     }
 
     /// The entry that decides about an address: that of the smallest network around it.
-    pub fn entry_for(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, &PartitionEntry)> {
+    pub fn entry_for(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, &CustomerEntry)> {
         let around = self.entries(now).filter(|(network, _)| network.contains(&address));
         around.max_by_key(|(network, _)| network.prefix_len())
     }
@@ -80,69 +82,70 @@ impl PartitionLists {
 /// The lists of all partitions that have any.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct AllLists {
-    pub(in crate::decide::compute) by_partition: BTreeMap<String, PartitionLists>,
+    #[serde(rename = "by_partition")]
+    pub(in crate::decide::compute) by_customer: BTreeMap<String, CustomerLists>,
     /// The partitions that have unblocked each address; derived from `by_partition`.
     pub(in crate::decide::compute) by_address: BTreeMap<IpAddr, Vec<String>>,
 }
 
 impl AllLists {
     /// Changes the lists of a partition, and forgets what has ended in them.
-    fn change(&mut self, partition: &str, at: Timestamp, change: impl FnOnce(&mut PartitionLists)) {
-        let mut lists = self.take(partition);
+    fn change(&mut self, customer: &str, at: Timestamp, change: impl FnOnce(&mut CustomerLists)) {
+        let mut lists = self.take(customer);
         change(&mut lists);
         lists.entries.retain(|_, entry| entry.until.is_none_or(|until| at < until));
         lists.unblocks.retain(|_, unblock| at < unblock.until);
         for address in lists.unblocks.keys() {
-            self.by_address.entry(*address).or_default().push(partition.to_owned());
+            self.by_address.entry(*address).or_default().push(customer.to_owned());
         }
         if lists != NO_LISTS {
-            self.by_partition.insert(partition.to_owned(), lists);
+            self.by_customer.insert(customer.to_owned(), lists);
         }
     }
 
     /// Removes the lists of a partition.
-    pub(in crate::decide::compute) fn take(&mut self, partition: &str) -> PartitionLists {
-        let lists = self.by_partition.remove(partition).unwrap_or_default();
+    pub(in crate::decide::compute) fn take(&mut self, customer: &str) -> CustomerLists {
+        let lists = self.by_customer.remove(customer).unwrap_or_default();
         for address in lists.unblocks.keys() {
             let mut others = self.by_address.remove(address).unwrap_or_default();
-            others.retain(|other| other != partition);
+            others.retain(|other| other != customer);
             self.by_address.extend((!others.is_empty()).then_some((*address, others)));
         }
         lists
     }
 
     /// Gives a partition that comes back its lists and countries. Its unblocks are decided again.
-    pub(super) fn give_back(&mut self, partition: &str, old: PartitionLists) {
-        self.change(partition, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
+    pub(super) fn give_back(&mut self, customer: &str, old: CustomerLists) {
+        self.change(customer, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
     }
 
-    pub(super) fn apply_listed(&mut self, event: &PartitionListed, at: Timestamp) {
+    pub(super) fn apply_listed(&mut self, event: &CustomerListed, at: Timestamp) {
         let entry =
-            PartitionEntry { list: event.list, since: at, until: event.until, note: event.note.clone() };
-        self.change(&event.partition, at, |lists| _ = lists.entries.insert(event.network, entry));
+            CustomerEntry { list: event.list, since: at, until: event.until, note: event.note.clone() };
+        self.change(&event.customer, at, |lists| _ = lists.entries.insert(event.network, entry));
     }
 
-    pub(super) fn apply_delisted(&mut self, event: &PartitionDelisted, at: Timestamp) {
-        self.change(&event.partition, at, |lists| _ = lists.entries.remove(&event.network));
+    pub(super) fn apply_delisted(&mut self, event: &CustomerDelisted, at: Timestamp) {
+        self.change(&event.customer, at, |lists| _ = lists.entries.remove(&event.network));
     }
 
-    pub(super) fn apply_unblocked(&mut self, event: &PartitionUnblocked, at: Timestamp) {
+    pub(super) fn apply_unblocked(&mut self, event: &CustomerUnblocked, at: Timestamp) {
         let unblock = Unblock { since: at, until: event.until };
-        self.change(&event.partition, at, |lists| _ = lists.unblocks.insert(event.source, unblock));
+        self.change(&event.customer, at, |lists| _ = lists.unblocks.insert(event.source, unblock));
     }
 
     pub(super) fn apply_unblock_ended(
         &mut self,
-        UnblockEnded { source, partition }: &UnblockEnded,
+        UnblockEnded { source, customer }: &UnblockEnded,
         at: Timestamp,
     ) {
         let all = self.by_address.get(source).cloned().unwrap_or_default();
-        for name in all.iter().filter(|name| partition.as_ref().is_none_or(|meant| meant == *name)) {
+        for name in all.iter().filter(|name| customer.as_ref().is_none_or(|meant| meant == *name)) {
             self.change(name, at, |lists| _ = lists.unblocks.remove(source));
         }
     }
 
-    pub(super) fn apply_countries(&mut self, event: &PartitionCountriesSet, at: Timestamp) {
-        self.change(&event.partition, at, |lists| lists.geo.clone_from(&event.geo));
+    pub(super) fn apply_countries(&mut self, event: &CustomerCountriesSet, at: Timestamp) {
+        self.change(&event.customer, at, |lists| lists.geo.clone_from(&event.geo));
     }
 }

@@ -9,14 +9,15 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::precedence::names_one_address;
-use crate::decide::{Compute, Owners, PartitionLists, KnownSources};
+use crate::decide::{Compute, Owners, CustomerLists, KnownSources};
 use crate::spans::{AddressRange, flatten};
 
 /// The rules for the packets to one partition's systems. No two ranges of sources overlap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionRules {
+pub struct CustomerRules {
     /// The partition's name.
-    pub partition: String,
+    #[serde(rename = "partition")]
+    pub customer: String,
     /// The addresses of its systems.
     pub systems: Vec<AddressRange>,
     /// Sources that pass whatever they do, unless the provider denies them.
@@ -29,11 +30,11 @@ pub struct PartitionRules {
     pub geo: GeoProtection,
 }
 
-impl PartitionRules {
+impl CustomerRules {
     fn new(
-        partition: &str,
+        customer: &str,
         systems: Vec<AddressRange>,
-        lists: &PartitionLists,
+        lists: &CustomerLists,
         known_sources: &KnownSources,
         now: Timestamp,
     ) -> Self {
@@ -48,7 +49,7 @@ impl PartitionRules {
         };
         let is_unlisted = |address: &IpAddr| ranges.iter().all(|(range, _)| !range.contains(*address));
         Self {
-            partition: partition.to_owned(),
+            customer: customer.to_owned(),
             systems,
             allowed: of(AddressList::Allow),
             unblocked: lists.unblocks(now).map(|(address, _)| address).filter(is_unlisted).collect(),
@@ -71,7 +72,7 @@ impl PartitionRules {
 /// The known sources of these systems that a denied network holds.
 fn spared(
     systems: &[AddressRange],
-    lists: &PartitionLists,
+    lists: &CustomerLists,
     known_sources: &KnownSources,
     now: Timestamp,
 ) -> BTreeSet<IpAddr> {
@@ -92,21 +93,21 @@ fn spared(
 }
 
 /// The rules of all partitions that have any, and systems for which they hold.
-pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -> Vec<PartitionRules> {
-    if !owners.compute.has_partition_lists() {
+pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -> Vec<CustomerRules> {
+    if !owners.compute.has_customer_lists() {
         return Vec::new();
     }
     let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
-    owners.all().for_each(|(range, (partition, _))| systems.entry(partition).or_default().push(range));
-    let rules = owners.compute.partition_lists().filter_map(|(partition, lists)| {
-        Some(PartitionRules::new(partition, systems.remove(partition)?, lists, known_sources, now))
+    owners.all().for_each(|(range, (customer, _))| systems.entry(customer).or_default().push(range));
+    let rules = owners.compute.customer_lists().filter_map(|(customer, lists)| {
+        Some(CustomerRules::new(customer, systems.remove(customer)?, lists, known_sources, now))
     });
     rules.filter(|rules| !rules.is_empty()).collect()
 }
 
 /// What an entry of the log changes of these rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PartitionsChange {
+pub struct CustomersChange {
     /// Whether the rules have to be planned again. That walks all systems, so it is left to the
     /// next whole plan.
     pub is_outdated: bool,
@@ -115,25 +116,25 @@ pub struct PartitionsChange {
     pub forgotten: BTreeSet<IpAddr>,
 }
 
-impl PartitionsChange {
+impl CustomersChange {
     /// Adds what an event has changed. `compute` has folded it.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about lists or addresses")]
     pub(super) fn note(&mut self, event: &Event, compute: &Compute) {
-        let has_lists = compute.has_partition_lists();
+        let has_lists = compute.has_customer_lists();
         self.is_outdated |= match event {
             Event::Compute(event) => match &**event {
-                ComputeEvent::PartitionUnblocked(event) => self.forget(event.source),
+                ComputeEvent::CustomerUnblocked(event) => self.forget(event.source),
                 ComputeEvent::UnblockEnded(event) => self.forget(event.source),
-                ComputeEvent::PartitionListed(_)
-                | ComputeEvent::PartitionDelisted(_)
-                | ComputeEvent::PartitionCountriesSet(_) => true,
+                ComputeEvent::CustomerListed(_)
+                | ComputeEvent::CustomerDelisted(_)
+                | ComputeEvent::CustomerCountriesSet(_) => true,
                 ComputeEvent::ServerAdded(_) | ComputeEvent::ServerChanged(_) | ComputeEvent::ServerRemoved(_) => {
                     has_lists
                 }
                 _ => false,
             },
             Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => has_lists,
-            Event::Account(event) => matches!(**event, AccountEvent::PartitionRemoved(_)),
+            Event::Account(event) => matches!(**event, AccountEvent::CustomerRemoved(_)),
             _ => false,
         };
     }

@@ -14,7 +14,7 @@ use super::explain::LocalFacts;
 use super::sentence::describe_attack;
 use crate::address::{canonical, shown};
 use crate::decide::precedence::{names_one_address, verdict};
-use crate::decide::{KnownSourceState, PartitionLists, Systems, Verdict};
+use crate::decide::{KnownSourceState, CustomerLists, Systems, Verdict};
 use crate::moment::moment;
 use crate::read::ReadModels;
 
@@ -147,8 +147,8 @@ pub struct Ruling {
 
 impl Ruling {
     /// The outcome and its cause in plain words.
-    pub fn sentence(&self, partition: &str) -> String {
-        let (address, place) = (self.address, format!("the systems of {partition}"));
+    pub fn sentence(&self, customer: &str) -> String {
+        let (address, place) = (self.address, format!("the systems of {customer}"));
         let outcome = match self.outcome {
             Outcome::Open => format!("{address} is not blocked at {place}."),
             Outcome::Allowed(network) => {
@@ -190,7 +190,7 @@ impl Ruling {
 
 /// A block that concerns a partition.
 #[derive(Debug, Clone, Copy)]
-pub struct PartitionBlock<'a> {
+pub struct CustomerBlock<'a> {
     /// The block as the provider sees it.
     pub row: DenylistRow<'a>,
     /// Why, as far as the partition may know.
@@ -203,23 +203,23 @@ pub struct PartitionBlock<'a> {
 
 /// The protection of one partition at one time.
 #[derive(Debug)]
-pub struct PartitionView<'a> {
+pub struct CustomerView<'a> {
     views: &'a ReadModels,
-    partition: &'a str,
-    lists: &'a PartitionLists,
+    customer: &'a str,
+    lists: &'a CustomerLists,
     /// To find them walks all systems, so that waits until they are needed.
     systems: OnceCell<Systems>,
     now: Timestamp,
 }
 
-impl<'a> PartitionView<'a> {
+impl<'a> CustomerView<'a> {
     /// The protection of this partition.
-    pub fn new(views: &'a ReadModels, partition: &'a str, now: Timestamp) -> Self {
-        Self { views, partition, lists: views.compute.lists_of(partition), systems: OnceCell::new(), now }
+    pub fn new(views: &'a ReadModels, customer: &'a str, now: Timestamp) -> Self {
+        Self { views, customer, lists: views.compute.lists_of(customer), systems: OnceCell::new(), now }
     }
 
     fn systems(&self) -> &Systems {
-        self.systems.get_or_init(|| self.views.owners().systems(|owner| owner == self.partition))
+        self.systems.get_or_init(|| self.views.owners().systems(|owner| owner == self.customer))
     }
 
     /// Whether the answering host drops what a phone sends to the partition's system with these
@@ -263,7 +263,7 @@ impl<'a> PartitionView<'a> {
 
     /// The blocks that came from attacks on the partition's systems, those of addresses from which
     /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
-    pub fn blocks(&self) -> Vec<PartitionBlock<'a>> {
+    pub fn blocks(&self) -> Vec<CustomerBlock<'a>> {
         let (denylist, now) = (&self.views.denylist, self.now);
         let offices = self.offices();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
@@ -281,7 +281,7 @@ impl<'a> PartitionView<'a> {
         };
         let mut blocks =
             Vec::from_iter(rows.filter(|(address, row)| seen.insert((*address, row.block))).map(
-                |(address, row)| PartitionBlock {
+                |(address, row)| CustomerBlock {
                     // An office inside a blocked network is shown with its own address.
                     row: if address == row.address {
                         row
@@ -302,7 +302,7 @@ impl<'a> PartitionView<'a> {
     /// one, would tell of both. One that holds at another's system does not concern it.
     fn applies(&self, row: &DenylistRow<'_>) -> bool {
         let holder = self.views.compute.holder_of_address(row.address);
-        (holder.is_none_or(|(holder, _)| holder == self.partition) && !row.scope.is_at_system())
+        (holder.is_none_or(|(holder, _)| holder == self.customer) && !row.scope.is_at_system())
             || matches!(self.cause(row), Cause::Attack { .. })
     }
 
@@ -350,11 +350,11 @@ impl<'a> PartitionView<'a> {
 
 impl ReadModels {
     /// The partitions with a list entry or an unblock for an address.
-    pub fn partitions_deciding(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &str> {
+    pub fn customers_deciding(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &str> {
         let address = canonical(address);
-        let deciding = self.compute.partition_lists().filter(move |(_, lists)| {
+        let deciding = self.compute.customer_lists().filter(move |(_, lists)| {
             lists.unblock(address, now).is_some() || lists.entry_for(address, now).is_some()
         });
-        deciding.map(|(partition, _)| partition)
+        deciding.map(|(customer, _)| customer)
     }
 }

@@ -9,19 +9,19 @@ type Range = (IpAddr, IpAddr);
 
 /// What all partitions let through.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionPasses {
+pub struct CustomerPasses {
     /// In order, each with its partition's place in `sources`.
     systems: Vec<(Range, usize)>,
     /// In order, each with whether it is allowed and not only unblocked.
     sources: Vec<Vec<(Range, bool)>>,
 }
 
-impl PartitionPasses {
+impl CustomerPasses {
     /// Takes the systems, the allowed sources and the unblocked sources of each partition. Neither
     /// systems nor the sources of one partition overlap.
-    pub fn new(partitions: impl Iterator<Item = (Vec<Range>, Vec<Range>, Vec<IpAddr>)>) -> Self {
+    pub fn new(customers: impl Iterator<Item = (Vec<Range>, Vec<Range>, Vec<IpAddr>)>) -> Self {
         let mut passes = Self::default();
-        for (systems, allowed, unblocked) in partitions {
+        for (systems, allowed, unblocked) in customers {
             let unblocked = unblocked.into_iter().map(|address| ((address, address), false));
             let mut sources = Vec::from_iter(allowed.into_iter().map(|range| (range, true)).chain(unblocked));
             if !sources.is_empty() {

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use super::client::named;
 use super::compute::customers::{self, Description};
-use super::compute::customer_protection::{Countries, Partition};
+use super::compute::customer_protection::{Countries, CustomerClient};
 use super::compute::quotas::{self, Quotas};
 use super::compute::{customer_list, deleted};
 use super::{Failure, Format, Host};
@@ -18,7 +18,7 @@ pub enum Command {
     /// Show a customer's contact, note and health, its quotas, and what it has
     Show {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         /// Output format
         #[arg(long, default_value = "text")]
         format: Format,
@@ -30,7 +30,7 @@ pub enum Command {
     #[command(mut_group("quotas", |group| group.required(true).args(["display_name", "contact", "note"])))]
     Set {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         #[command(flatten)]
         description: Description,
         #[command(flatten)]
@@ -39,14 +39,14 @@ pub enum Command {
     /// Show or choose the countries that may connect to a customer's systems
     Countries {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         #[command(flatten)]
         countries: Countries,
     },
     /// List the devices with stale credentials at a customer's systems
     ForgottenLines {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         /// Output format
         #[arg(long, default_value = "text")]
         format: Format,
@@ -54,7 +54,7 @@ pub enum Command {
     /// Lock out the users and tokens of a customer, and stop its servers
     Suspend {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         /// A note for your own staff, such as "invoice 2027-01 unpaid"
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
@@ -64,7 +64,7 @@ pub enum Command {
     /// Remove a customer. If it has servers, backups or users, this lists them and asks
     Remove {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         /// Delete its servers, backups and users without asking
         #[arg(long)]
         yes: bool,
@@ -75,7 +75,7 @@ pub enum Command {
     /// Bring a removed customer back. `palisade customer list --deleted` lists them
     Undelete {
         #[command(flatten)]
-        partition: Named,
+        customer: Named,
         /// The server's new name [default: its former name]
         #[arg(long = "as", value_name = "NEW", value_parser = named)]
         new: Option<String>,
@@ -95,24 +95,24 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => customers::add(arguments)?,
         Command::List(arguments) => customer_list::run(arguments)?,
-        Command::Show { partition: Named { name, host }, format } => quotas::show(host, name, *format)?,
-        Command::Set { partition: Named { name, host }, description, quotas } => {
+        Command::Show { customer: Named { name, host }, format } => quotas::show(host, name, *format)?,
+        Command::Set { customer: Named { name, host }, description, quotas } => {
             customers::set(host, name, description, quotas)?
         }
-        Command::Countries { partition: Named { name, host }, countries } => {
-            Partition { host, name }.countries(countries)?
+        Command::Countries { customer: Named { name, host }, countries } => {
+            CustomerClient { host, name }.countries(countries)?
         }
-        Command::ForgottenLines { partition: Named { name, host }, format } => {
-            Partition { host, name }.forgotten_lines(*format)?
+        Command::ForgottenLines { customer: Named { name, host }, format } => {
+            CustomerClient { host, name }.forgotten_lines(*format)?
         }
-        Command::Suspend { partition: Named { name, host }, reason } => {
+        Command::Suspend { customer: Named { name, host }, reason } => {
             customers::suspend(host, name, reason.as_deref())?
         }
         Command::Resume(Named { name, host }) => customers::resume(host, name)?,
-        Command::Remove { partition: Named { name, host }, yes, purge } => {
+        Command::Remove { customer: Named { name, host }, yes, purge } => {
             customers::remove(host, name, (*yes, *purge))?
         }
-        Command::Undelete { partition: Named { name, host }, new } => {
+        Command::Undelete { customer: Named { name, host }, new } => {
             deleted::undelete_customer(host, name, new.as_ref())?
         }
     }

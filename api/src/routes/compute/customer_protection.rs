@@ -1,19 +1,19 @@
 //! Routes for the protection of one partition's systems: its blocks, unblocks, lists and countries.
 
 use api_types::compute::{
-    PostPartitionEntries, PostPartitionRemoval, PostPartitionUnblock, PutPartitionCountries,
+    PostCustomerEntries, PostCustomerRemoval, PostCustomerUnblock, PutCustomerCountries,
 };
 use http::StatusCode;
 use log_format::event::{AddressList, GeoPolicy, GeoProtection, Privilege, Text};
-use projections::decide::{ComputeCommand, PartitionCommand, Refused, SYSTEM, quoted, short_name};
-use projections::read::PartitionView;
+use projections::decide::{ComputeCommand, CustomerCommand, Refused, SYSTEM, quoted, short_name};
+use projections::read::CustomerView;
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::{
-    ComputeView, forgotten_line, partition_address, partition_block, partition_countries,
-    partition_list_entry,
+    ComputeView, forgotten_line, customer_address, customer_block, customer_countries,
+    customer_list_entry,
 };
 use crate::dto::page;
 use crate::error::{ApiError, Code};
@@ -51,9 +51,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 
 /// The customer's partition that the path names.
-fn partition_of(call: &Call) -> Result<String, ApiError> {
+fn customer_of(call: &Call) -> Result<String, ApiError> {
     let name = short_name(call.path_value("partition"));
-    if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_partition(&name) {
+    if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_customer(&name) {
         return Err(Refused::NotFound("customer", name).into());
     }
     if name == SYSTEM {
@@ -68,15 +68,15 @@ fn partition_of(call: &Call) -> Result<String, ApiError> {
 async fn begin_read(call: &mut Call) -> Result<(ReadContext, String), ApiError> {
     let instead = "a customer's protection is shown as it is now; its attacks have since and until";
     let context = ReadContext::of_present(call, instead).await?;
-    Ok((context, partition_of(call)?))
+    Ok((context, customer_of(call)?))
 }
 
 /// The same for a change, which may come right after the partition was added through another host.
 async fn begin_write(call: &mut Call) -> Result<String, ApiError> {
-    if partition_of(call).is_err() {
+    if customer_of(call).is_err() {
         call.catch_up_with_log().await;
     }
-    partition_of(call)
+    customer_of(call)
 }
 
 fn list_of(call: &Call) -> Result<AddressList, ApiError> {
@@ -93,14 +93,14 @@ struct BlockQuery {
 }
 
 async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
-    let (context, partition) = begin_read(&mut call).await?;
+    let (context, customer) = begin_read(&mut call).await?;
     let BlockQuery { offices, page, per } = call.query()?;
     let (page, now) = (page::parse(page, per)?, context.now());
     context.json(&context.view(|views| {
-        let mut blocks = PartitionView::new(views, &partition, now).blocks();
+        let mut blocks = CustomerView::new(views, &customer, now).blocks();
         blocks.retain(|block| offices.is_none_or(|wanted| block.has_phones == wanted));
-        let show = |block: projections::read::PartitionBlock<'_>| {
-            partition_block(&block, context.country_of(block.row.address))
+        let show = |block: projections::read::CustomerBlock<'_>| {
+            customer_block(&block, context.country_of(block.row.address))
         };
         paginate((&call.pages, ComputeView::new(views, now)), (blocks, page), |block| block.row.address)
             .map(show)
@@ -108,12 +108,12 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
-    let (context, partition) = begin_read(&mut call).await?;
+    let (context, customer) = begin_read(&mut call).await?;
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         paginate(
             (&call.pages, ComputeView::new(views, now)),
-            (views.stale_devices(&partition, now), page),
+            (views.stale_devices(&customer, now), page),
             |line| (line.account.as_bytes().to_vec(), line.source, line.system),
         )
         .map(forgotten_line)
@@ -122,7 +122,7 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
 
 /// The address `me` is the one from which the request comes.
 async fn explain(mut call: Call) -> Result<Response, ApiError> {
-    let (context, partition) = begin_read(&mut call).await?;
+    let (context, customer) = begin_read(&mut call).await?;
     let address = match call.path_value("address") {
         "me" => call.request.address(),
         typed => parse_field("address", typed, AN_ADDRESS)?,
@@ -130,37 +130,37 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let here = local_facts(&call.app, address);
     let now = context.now();
     context.json(&context.view(|views| {
-        let own = PartitionView::new(views, &partition, now);
+        let own = CustomerView::new(views, &customer, now);
         let ruling = own.ruling(address, &here);
-        partition_address(&partition, &ruling, here.country, own.offices().contains(&ruling.address))
+        customer_address(&customer, &ruling, here.country, own.offices().contains(&ruling.address))
     }))
 }
 
 async fn unblock(mut call: Call) -> Result<Response, ApiError> {
-    let partition = begin_write(&mut call).await?;
-    let PostPartitionUnblock { addresses } = call.json().await?;
+    let customer = begin_write(&mut call).await?;
+    let PostCustomerUnblock { addresses } = call.json().await?;
     let sources = addresses
         .iter()
         .map(|typed| parse_field("addresses", typed, AN_ADDRESS))
         .collect::<Result<_, _>>()?;
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Partition(partition, PartitionCommand::Unblock(sources)),
+        ComputeCommand::Customer(customer, CustomerCommand::Unblock(sources)),
     )
     .await
 }
 
 async fn show_list(mut call: Call) -> Result<Response, ApiError> {
-    let (context, partition) = begin_read(&mut call).await?;
+    let (context, customer) = begin_read(&mut call).await?;
     let (list, page, now) = (list_of(&call)?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
-        let entries = views.compute.lists_of(&partition).entries(now).filter(|(_, entry)| entry.list == list);
+        let entries = views.compute.lists_of(&customer).entries(now).filter(|(_, entry)| entry.list == list);
         paginate(
             (&call.pages, ComputeView::new(views, now)),
             (Vec::from_iter(entries), page),
             |(network, _)| network.to_string(),
         )
-        .map(partition_list_entry)
+        .map(customer_list_entry)
     }))
 }
 
@@ -173,8 +173,8 @@ fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
 }
 
 async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
-    let (partition, list) = (begin_write(&mut call).await?, list_of(&call)?);
-    let PostPartitionEntries { networks, seconds, note } = call.json().await?;
+    let (customer, list) = (begin_write(&mut call).await?, list_of(&call)?);
+    let PostCustomerEntries { networks, seconds, note } = call.json().await?;
     if Text::MAX_LENGTH < note.len() {
         return Err(ApiError::invalid_field("note", format!("use at most {} bytes", Text::MAX_LENGTH)));
     }
@@ -182,36 +182,36 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     if list == AddressList::Deny {
         let now = call.app.ports.reads.now();
         let views = call.app.ports.reads.views();
-        let protection = PartitionView::new(&views, &partition, now);
+        let protection = CustomerView::new(&views, &customer, now);
         harm::check(
             harm::of_dropping_at(&networks, |address| protection.known_sources_of(address)),
             call.is_confirmed,
         )?;
     }
-    let listed = PartitionCommand::List { list, networks, seconds, note: Text::new(note.as_bytes()) };
-    call.submit_compute(StatusCode::CREATED, ComputeCommand::Partition(partition, listed)).await
+    let listed = CustomerCommand::List { list, networks, seconds, note: Text::new(note.as_bytes()) };
+    call.submit_compute(StatusCode::CREATED, ComputeCommand::Customer(customer, listed)).await
 }
 
 async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
-    let (partition, list) = (begin_write(&mut call).await?, list_of(&call)?);
-    let PostPartitionRemoval { networks } = call.json().await?;
-    let delisted = PartitionCommand::Delist(list, parse_networks(&networks)?);
-    call.submit_compute(StatusCode::OK, ComputeCommand::Partition(partition, delisted)).await
+    let (customer, list) = (begin_write(&mut call).await?, list_of(&call)?);
+    let PostCustomerRemoval { networks } = call.json().await?;
+    let delisted = CustomerCommand::Delist(list, parse_networks(&networks)?);
+    call.submit_compute(StatusCode::OK, ComputeCommand::Customer(customer, delisted)).await
 }
 
 async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
-    let (context, partition) = begin_read(&mut call).await?;
+    let (context, customer) = begin_read(&mut call).await?;
     context.json(&context.view(|views| {
-        partition_countries(
-            &views.compute.lists_of(&partition).geo,
+        customer_countries(
+            &views.compute.lists_of(&customer).geo,
             views.settings.current().geo_database.is_some(),
         )
     }))
 }
 
 async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
-    let partition = begin_write(&mut call).await?;
-    let PutPartitionCountries { policy, countries } = call.json().await?;
+    let customer = begin_write(&mut call).await?;
+    let PutCustomerCountries { policy, countries } = call.json().await?;
     let policies = [None, Some(GeoPolicy::Allow), Some(GeoPolicy::Deny)];
     let policy =
         parse_choice("policy", policy.as_str(), &policies, |policy| policy.map_or("off", GeoPolicy::name))?;
@@ -228,7 +228,7 @@ async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
     let geo = GeoProtection { is_on: policy.is_some(), policy: policy.unwrap_or(GeoPolicy::Deny), countries };
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Partition(partition, PartitionCommand::SetCountries(geo)),
+        ComputeCommand::Customer(customer, CustomerCommand::SetCountries(geo)),
     )
     .await
 }

@@ -1,0 +1,71 @@
+//! The rules for partitions.
+
+use log_format::event::{CustomerCreated, CustomerRemoved, Privilege};
+
+use super::refused::Refused;
+use super::roles::SYSTEM;
+use super::rules::{Decided, Rules};
+use super::values::check_name;
+
+/// Maximum partitions: one for each customer of a large provider.
+const MAX_CUSTOMERS: usize = 10_000;
+/// Maximum partitions that one user or token names.
+const MAX_NAMED: usize = 256;
+
+impl Rules<'_> {
+    pub(super) fn create_customer(&self, customer: String) -> Decided {
+        self.rights.require(Privilege::CustomerEdit)?;
+        check_name(&customer)?;
+        if self.accounts.has_customer(&customer) {
+            return Err(Refused::Exists("customer", customer));
+        }
+        if MAX_CUSTOMERS <= self.accounts.customers.len() {
+            return Err(Refused::Full("customers", MAX_CUSTOMERS));
+        }
+        Ok(vec![CustomerCreated { customer }.into()])
+    }
+
+    pub(super) fn remove_customer(&self, customer: String) -> Decided {
+        self.rights.require(Privilege::CustomerEdit)?;
+        if customer == SYSTEM {
+            return Err(Refused::BuiltIn(customer));
+        }
+        if self.check_customer("partition", &customer).is_err() {
+            return Err(Refused::NotFound("customer", customer));
+        }
+        let uses = [
+            ("users", self.accounts.users().any(|user| user.profile.customers.contains(&customer))),
+            ("roles", self.accounts.roles().any(|role| role.customer == customer)),
+            ("API tokens", self.accounts.tokens_naming(&customer, self.now).next().is_some()),
+        ];
+        match uses.into_iter().find(|(_, is_used)| *is_used) {
+            Some((what, _)) => Err(Refused::InUse(customer, what)),
+            None => Ok(vec![CustomerRemoved { customer }.into()]),
+        }
+    }
+
+    /// Sorts a list of partitions, which must all be the caller's.
+    pub(super) fn check_customers(&self, customers: &mut Vec<String>) -> Result<(), Refused> {
+        customers.sort();
+        customers.dedup();
+        if let Some(extra) = customers.get(MAX_NAMED) {
+            return Err(Refused::invalid(
+                "partitions",
+                extra,
+                format!("is too many; name {MAX_NAMED} at most"),
+            ));
+        }
+        customers.iter().try_for_each(|name| self.check_customer("partitions", name))
+    }
+
+    pub(super) fn check_customer(&self, field: &'static str, name: &str) -> Result<(), Refused> {
+        if self.accounts.has_customer(name) && self.rights.reaches(name) {
+            return Ok(());
+        }
+        Err(Refused::invalid(
+            field,
+            name,
+            "is not one of your customers; `palisade customer list` shows them",
+        ))
+    }
+}
