@@ -49,7 +49,7 @@ pub use self::inbound::{Admitted, Inbound, PortVisit, PortVisits, USUAL_SIP_PORT
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
 pub use self::listing::{Listed, Listing, MACHINE_ID_FILE, Pass};
-pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
+pub use self::manifest::{Manifest, ManifestAddress, ManifestNic};
 pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession};
 pub use self::neighbours::AddressProbe;
 pub use self::repository::{
@@ -156,7 +156,7 @@ impl NicConfig {
     }
 
     /// The card's name inside a container.
-    pub fn card_name(&self) -> String {
+    pub fn nic_name(&self) -> String {
         Nic::name_of(self.number)
     }
 }
@@ -180,7 +180,8 @@ pub struct RunConfig {
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
     /// The server's primary address, if it has a network card.
-    pub card: Option<NicConfig>,
+    #[serde(rename = "card")]
+    pub nic: Option<NicConfig>,
     /// The server's other addresses, in the order of their cards.
     #[serde(default, skip_serializing_if = "is_default")]
     pub more_addresses: Vec<NicConfig>,
@@ -208,11 +209,11 @@ pub struct RunConfig {
 impl RunConfig {
     /// All addresses of the server, the primary one first.
     pub fn addresses(&self) -> impl Iterator<Item = &NicConfig> {
-        self.card.iter().chain(&self.more_addresses)
+        self.nic.iter().chain(&self.more_addresses)
     }
 
     /// The first address of each card.
-    pub fn cards(&self) -> impl Iterator<Item = &NicConfig> {
+    pub fn nics(&self) -> impl Iterator<Item = &NicConfig> {
         let mut last = None;
         self.addresses().filter(move |own| last.replace(own.number) != Some(own.number))
     }
@@ -225,7 +226,7 @@ impl RunConfig {
 
     /// Detaches all network cards from their bridges, so that the server has no network.
     pub fn isolate(&mut self) {
-        self.card.iter_mut().chain(&mut self.more_addresses).for_each(|own| own.bridge = None);
+        self.nic.iter_mut().chain(&mut self.more_addresses).for_each(|own| own.bridge = None);
     }
 }
 

@@ -249,7 +249,8 @@ pub enum HealthProbe {
     Sip {
         /// The address to ask, which for a machine must be on its first card; `None` for a
         /// container's loopback address.
-        card: Option<NicConfig>,
+        #[serde(rename = "card")]
+        nic: Option<NicConfig>,
         /// The port to ask.
         port: u16,
     },
@@ -261,9 +262,9 @@ pub enum HealthProbe {
 
 impl HealthProbe {
     /// The question of a check; `None` if it names none.
-    pub fn of(check: HealthCheckSetting, card: Option<NicConfig>) -> Option<Self> {
+    pub fn of(check: HealthCheckSetting, nic: Option<NicConfig>) -> Option<Self> {
         match check {
-            HealthCheckSetting::Sip(port) => Some(Self::Sip { card, port }),
+            HealthCheckSetting::Sip(port) => Some(Self::Sip { nic, port }),
             HealthCheckSetting::Command(line) => Some(Self::Command(line)),
             HealthCheckSetting::Auto | HealthCheckSetting::Off => None,
         }

@@ -52,7 +52,8 @@ pub struct Manifest {
     /// The seconds that the server gets to shut down.
     pub grace_seconds: u32,
     /// The server's network cards.
-    pub cards: Vec<ManifestCard>,
+    #[serde(rename = "cards")]
+    pub nics: Vec<ManifestNic>,
     /// When backup jobs leave the server out.
     #[serde(with = "text")]
     pub exclusion: BackupExclusion,
@@ -79,7 +80,7 @@ pub struct Manifest {
 
 /// A network card in a [`Manifest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ManifestCard {
+pub struct ManifestNic {
     /// The N in the card's name `ethN`.
     pub number: u8,
     /// The card's MAC address.
@@ -112,10 +113,10 @@ impl Manifest {
     pub fn spec(&self) -> ServerSpec {
         let address =
             |own: &ManifestAddress| NicAddress { network: own.network.clone(), address: own.address.addr() };
-        let nic = |card: &ManifestCard| Nic {
-            number: card.number,
-            mac: card.mac,
-            addresses: card.addresses.iter().map(address).collect(),
+        let nic = |nic: &ManifestNic| Nic {
+            number: nic.number,
+            mac: nic.mac,
+            addresses: nic.addresses.iter().map(address).collect(),
         };
         let mut spec = ServerSpec {
             name: self.name.clone(),
@@ -125,7 +126,7 @@ impl Manifest {
             memory_bytes: self.memory_bytes,
             may_emulate: self.may_emulate,
             grace_seconds: self.grace_seconds,
-            nics: self.cards.iter().map(nic).collect(),
+            nics: self.nics.iter().map(nic).collect(),
             exclusion: self.exclusion,
             rules: self.rules.clone(),
             options: self.options.clone(),

@@ -66,7 +66,7 @@ use crate::packet::{self, Datagram, Packet};
 use crate::policy::{DNS, Policy};
 use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
-use crate::servers::{CardId, ServerLookup};
+use crate::servers::{NicId, ServerLookup};
 use crate::service::reader::Reader;
 use crate::signalling::recorder::Recorder;
 use crate::statistics::Statistics;
@@ -172,13 +172,13 @@ struct PacketContext {
     /// A guest of the watched bridge sends it to another machine.
     leaves_guest: bool,
     /// The virtual server's card whose MAC address the frame has as its source.
-    card: Option<CardId>,
+    nic: Option<NicId>,
 }
 
 impl PacketContext {
     /// For a finding that no frame of its own shows.
     const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
-        Self { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, card: None }
+        Self { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, nic: None }
     }
 }
 
@@ -286,17 +286,17 @@ impl Engine {
         self.run_due_checks(now, findings);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
         let leaves_guest = !self.prepared.guests.is_empty() && guests::leaves(frame, &self.prepared.guests);
-        let card = self.servers.card_of(frame);
+        let nic = self.servers.nic_of(frame);
         if self.service.is_on() {
             self.sender = crate::servers::sender_of(frame).unwrap_or(0);
         }
-        PacketContext { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, card }
+        PacketContext { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, nic }
     }
 
     /// Whether a server's card has sent a packet with these addresses, and may not use the first.
     #[inline(always)]
     fn is_forged(&self, ends: (IpAddr, IpAddr), seen: PacketContext) -> bool {
-        seen.card.is_some_and(|card| self.servers.is_forged(card, ends))
+        seen.nic.is_some_and(|nic| self.servers.is_forged(nic, ends))
     }
 
     /// Sets whether the kernel carries out blocks. If it does, packets of blocked sources are only

@@ -60,6 +60,6 @@ pub use observation::{Finding, Note, Verdict};
 pub use pcap_file::{PcapFile, ReadCapture};
 pub use policy::{Limit, Limits, Mode, Modes, Policy, Rate, SystemRules};
 pub use proof::FilterSize;
-pub use servers::{Card, ForwardedPorts, VirtualServer};
+pub use servers::{GuestNic, ForwardedPorts, VirtualServer};
 pub use statistics::Statistics;
 pub use table::Fill;

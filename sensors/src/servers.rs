@@ -22,12 +22,13 @@ pub struct VirtualServer {
     /// The further source addresses that the server may use, such as those behind a router.
     pub allowed: Vec<IpNet>,
     /// The server's network cards.
-    pub cards: Vec<Card>,
+    #[serde(rename = "cards")]
+    pub nics: Vec<GuestNic>,
 }
 
 /// A network card of a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Card {
+pub struct GuestNic {
     /// The card's MAC address.
     pub mac: [u8; 6],
     /// If the customer may choose that address: the card's networks. Only frames to them are then
@@ -48,27 +49,27 @@ pub struct ForwardedPorts {
 
 /// The number of a card in [`Servers`].
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct CardId(u16);
+pub(crate) struct NicId(u16);
 
 /// The virtual servers, prepared for lookups.
 pub(crate) struct ServerLookup {
     all: Vec<VirtualServer>,
     /// Each card, with the index of its server.
-    cards: Vec<(Card, usize)>,
-    by_mac: HashMap<u64, CardId, Key>,
+    nics: Vec<(GuestNic, usize)>,
+    by_mac: HashMap<u64, NicId, Key>,
     by_address: HashMap<IpAddr, usize, Key>,
 }
 
 impl ServerLookup {
     pub(crate) fn new(all: &[VirtualServer], key: Key) -> Self {
         let (mut by_mac, mut by_address) = (HashMap::with_hasher(key), HashMap::with_hasher(key));
-        let mut cards: Vec<(Card, usize)> = Vec::new();
+        let mut nics: Vec<(GuestNic, usize)> = Vec::new();
         for (index, server) in all.iter().enumerate() {
             by_address.extend(server.addresses.iter().map(|address| (*address, index)));
-            cards.extend(server.cards.iter().map(|card| (card.clone(), index)));
+            nics.extend(server.nics.iter().map(|nic| (nic.clone(), index)));
         }
-        by_mac.extend(cards.iter().zip(0..=u16::MAX).map(|((card, _), id)| (number(card.mac), CardId(id))));
-        Self { all: all.to_vec(), cards, by_mac, by_address }
+        by_mac.extend(nics.iter().zip(0..=u16::MAX).map(|((nic, _), id)| (number(nic.mac), NicId(id))));
+        Self { all: all.to_vec(), nics, by_mac, by_address }
     }
 
     /// Whether a server has this address.
@@ -89,8 +90,8 @@ impl ServerLookup {
 
     /// The card whose MAC address is the frame's source.
     #[inline(always)]
-    pub(crate) fn card_of(&self, frame: &Frame<'_>) -> Option<CardId> {
-        if self.cards.is_empty() {
+    pub(crate) fn nic_of(&self, frame: &Frame<'_>) -> Option<NicId> {
+        if self.nics.is_empty() {
             return None;
         }
         self.by_mac.get(&sender_of(frame)?).copied()
@@ -98,25 +99,25 @@ impl ServerLookup {
 
     /// Whether the card has sent a packet with a source address that its server may not use.
     #[inline]
-    pub(crate) fn is_forged(&self, card: CardId, (source, destination): (IpAddr, IpAddr)) -> bool {
+    pub(crate) fn is_forged(&self, nic: NicId, (source, destination): (IpAddr, IpAddr)) -> bool {
         let holds =
             |networks: &[IpNet], address: IpAddr| networks.iter().any(|network| network.contains(&address));
-        self.card(card).is_some_and(|(card, server)| {
+        self.nic(nic).is_some_and(|(nic, server)| {
             !server.addresses.contains(&source)
                 && !holds(&server.allowed, source)
-                && card.only_to.as_ref().is_none_or(|networks| holds(networks, destination))
+                && nic.only_to.as_ref().is_none_or(|networks| holds(networks, destination))
         })
     }
 
     /// The addresses of the card's server, the primary one first.
-    pub(crate) fn addresses_of(&self, card: CardId) -> &[IpAddr] {
-        self.card(card).map_or(&[], |(_, server)| server.addresses.as_slice())
+    pub(crate) fn addresses_of(&self, nic: NicId) -> &[IpAddr] {
+        self.nic(nic).map_or(&[], |(_, server)| server.addresses.as_slice())
     }
 
     #[inline]
-    fn card(&self, CardId(id): CardId) -> Option<(&Card, &VirtualServer)> {
-        let (card, server) = self.cards.get(usize::from(id))?;
-        Some((card, self.all.get(*server)?))
+    fn nic(&self, NicId(id): NicId) -> Option<(&GuestNic, &VirtualServer)> {
+        let (nic, server) = self.nics.get(usize::from(id))?;
+        Some((nic, self.all.get(*server)?))
     }
 }
 

@@ -175,7 +175,7 @@ pub(crate) trait Guest: Send + Sync {
 
     /// Prepares a server that is on no bridge for questions. Returns the network namespace that has
     /// its port.
-    fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem>;
+    fn open_isolated_network(&self, nic: &NicConfig) -> Result<OwnedFd, Problem>;
 
     /// Gives a container's cards the addresses and default routes that they were given and lack now.
     fn restore_network(&self) -> Result<(), Problem>;

@@ -25,7 +25,7 @@ use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
 pub(crate) use self::network::NETWORKD_FILE;
 pub(crate) use self::own_keys::withhold_keys;
-use crate::card_names::{self, CardNames, FormerCard};
+use crate::nic_names::{self, NicNames, FormerNic};
 use crate::engine::VolumeSource;
 use crate::problem::IoContext;
 use crate::records;
@@ -74,14 +74,14 @@ fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
 }
 
 /// The cards of the machine that a container once was.
-pub(crate) fn former_cards(volume: &Path) -> Vec<FormerCard> {
-    let text = ConfigFiles::open(volume).map(|files| files.read_text(card_names::GUEST_FILE));
-    FormerCard::parse_all(&text.unwrap_or_default())
+pub(crate) fn former_nics(volume: &Path) -> Vec<FormerNic> {
+    let text = ConfigFiles::open(volume).map(|files| files.read_text(nic_names::GUEST_FILE));
+    FormerNic::parse_all(&text.unwrap_or_default())
 }
 
 /// Brings a container's name, addresses, name servers and time zone up to date. It may be running.
 /// A failure is only logged, since a server must also start with a full pool or with odd files.
-pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &CardNames) {
+pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &NicNames) {
     let warn = |result: Result<(), Problem>| {
         if let Err(problem) = result {
             tracing::warn!(server = %definition.name, "a file of the server is not up to date: {problem}");

@@ -8,7 +8,7 @@
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 
 mod background;
-mod card_names;
+mod nic_names;
 mod cgroups;
 mod client;
 mod console;

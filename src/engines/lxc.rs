@@ -39,7 +39,7 @@ use log_format::ids::RecoveryPointId;
 use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, ServerEngine};
 use crate::network::netlink::{self, Link};
@@ -87,7 +87,7 @@ impl ServerEngine for Lxc {
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
         let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
-        let names = CardNames::choose(&crate::guest::former_cards(volume), definition);
+        let names = NicNames::choose(&crate::guest::former_nics(volume), definition);
         names.write(&server_dir.folder)?;
         crate::guest::update(volume, definition, &names);
         seccomp::write(server_dir, volume)?;
@@ -110,7 +110,7 @@ impl ServerEngine for Lxc {
         records::remove(&server_dir.folder.join(live::FILE)).failed_to("remove a file of the last run")?;
         console::mark_start(&server_dir.folder);
         let mut command = program::command("unshare");
-        if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
+        if definition.nic.as_ref().is_some_and(|nic| nic.bridge.is_none()) {
             // Without a bridge, the host's end of the veth pair goes into an empty network
             // namespace.
             command.arg("--net");
@@ -195,7 +195,7 @@ fn check_volume(volume: &Path) -> Result<Launch, Problem> {
 pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &RunConfig) {
     let config = fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
     let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
-    crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &CardNames::read(&server_dir.folder));
+    crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &NicNames::read(&server_dir.folder));
 }
 
 /// Leaves the monitor of a running container a fiftieth of a processor, which writes about a
@@ -229,8 +229,8 @@ impl Container {
         self.monitor.children().into_iter().find(|child| child.ids().last() == Some(&1))
     }
 
-    fn card_names(&self) -> CardNames {
-        CardNames::read(&self.server_dir.folder)
+    fn nic_names(&self) -> NicNames {
+        NicNames::read(&self.server_dir.folder)
     }
 
     fn cgroups(&self) -> Option<Cgroups<'_>> {
@@ -261,9 +261,9 @@ fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
 impl Guest for Container {
     fn state(&self) -> State {
         let primary = self
-            .in_network(|| network::cards(&self.card_names()))
+            .in_network(|| network::nics(&self.nic_names()))
             .ok()
-            .and_then(|cards| cards.into_iter().next());
+            .and_then(|nics| nics.into_iter().next());
         State { mac: primary.map(|(_, mac)| mac), pause: None, is_outdated: self.is_outdated() }
     }
 
@@ -290,17 +290,17 @@ impl Guest for Container {
     }
 
     fn announce_macs(&self) -> Result<(), Problem> {
-        self.in_network(|| announcements::announce_macs(&network::cards(&self.card_names())?))
+        self.in_network(|| announcements::announce_macs(&network::nics(&self.nic_names())?))
     }
 
     fn announce(&self) -> Result<(), Problem> {
-        self.in_network(|| announcements::announce_addresses(&self.card_names()))
+        self.in_network(|| announcements::announce_addresses(&self.nic_names()))
     }
 
     fn set_mac(&self, mac: Mac) -> Result<(), Problem> {
         self.watch_for_reboot()?;
         self.in_network(|| {
-            let primary = network::cards(&self.card_names())?.into_iter().next();
+            let primary = network::nics(&self.nic_names())?.into_iter().next();
             announcements::announce_macs(&[(
                 primary.ok_or_else(|| failed("the server has no interface"))?.0,
                 mac,
@@ -336,13 +336,13 @@ impl Guest for Container {
         self.monitor.has_ended()
     }
 
-    fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
+    fn open_isolated_network(&self, nic: &NicConfig) -> Result<OwnedFd, Problem> {
         self.monitor.in_network(|| {
             let links = netlink::links().failed_to("list the server's ports")?;
             let port = self.ports(&links)?.into_iter().next();
             private_link::open_isolated(
                 &port.ok_or_else(|| failed("the server has no interface"))?.name,
-                card,
+                nic,
             )
         })?;
         self.monitor.network().map(OwnedFd::from).failed_to("find the container's network")

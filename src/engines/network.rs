@@ -34,7 +34,7 @@ use ipnet::IpNet;
 use log_format::event::{Mac, Problem, ServerSpec};
 pub(crate) use plumbing::netlink;
 
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
@@ -47,23 +47,23 @@ pub(crate) fn ip(words: &str) -> Result<String, Problem> {
 }
 
 /// The address that a host takes as a card's gateway.
-fn gateway_address(card: &NicConfig) -> IpNet {
-    let length = match card.address.contains(&card.gateway) {
-        true => card.address.prefix_len(),
-        false if card.has_distant_gateway() => card.address.max_prefix_len(),
+fn gateway_address(nic: &NicConfig) -> IpNet {
+    let length = match nic.address.contains(&nic.gateway) {
+        true => nic.address.prefix_len(),
+        false if nic.has_distant_gateway() => nic.address.max_prefix_len(),
         false => LINK_LOCAL_PREFIX_LEN,
     };
-    IpNet::new(card.gateway, length).unwrap_or(card.gateway.into())
+    IpNet::new(nic.gateway, length).unwrap_or(nic.gateway.into())
 }
 
 /// Gives an interface of the host the address of a card's gateway.
-pub(crate) fn add_gateway_address(interface: &str, card: &NicConfig) -> Result<(), Problem> {
-    let more = match card.gateway {
+pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<(), Problem> {
+    let more = match nic.gateway {
         IpAddr::V6(_) => " nodad",
         IpAddr::V4(own) if own.is_link_local() => " scope link",
         IpAddr::V4(_) => "",
     };
-    ip(&format!("address add {} dev {interface}{more}", gateway_address(card))).map(drop)
+    ip(&format!("address add {} dev {interface}{more}", gateway_address(nic))).map(drop)
 }
 
 /// Runs these commands of `ip` or `bridge`, also those after one that fails.
@@ -79,11 +79,11 @@ fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
 
 /// The names and MAC addresses of a container's network cards, the primary one first. They are read
 /// over netlink, since the container could fake its own /sys.
-pub(crate) fn cards(names: &CardNames) -> Result<Vec<(String, Mac)>, Problem> {
+pub(crate) fn nics(names: &NicNames) -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().failed_to("read the card's MAC address")?;
-    let card = |link: &netlink::Link| Some((names.number_of(&link.name)?, link.mac?));
-    let mut cards: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(card).collect();
-    cards.sort_by_key(|(number, _)| *number);
+    let nic = |link: &netlink::Link| Some((names.number_of(&link.name)?, link.mac?));
+    let mut nics: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(nic).collect();
+    nics.sort_by_key(|(number, _)| *number);
     let named = |(number, mac)| (names.name_of(number), mac);
-    Ok(cards.into_iter().take(ServerSpec::MAX_NICS).map(named).collect())
+    Ok(nics.into_iter().take(ServerSpec::MAX_NICS).map(named).collect())
 }

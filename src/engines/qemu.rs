@@ -197,7 +197,7 @@ pub(crate) fn launch(
     hardware::record(server_dir, definition, &build)?;
     crate::console::mark_start(&server_dir.folder);
     let bridges = || {
-        definition.cards().filter_map(|card| Some((card.number, card.bridge.as_deref()?))).zip(taps(server_dir))
+        definition.nics().filter_map(|nic| Some((nic.number, nic.bridge.as_deref()?))).zip(taps(server_dir))
     };
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
@@ -223,7 +223,7 @@ fn run(command: &mut Command, server_dir: &ServerDir, volume: &Path, is_arriving
 
 /// The names of the tap interfaces for all network cards that a machine can have.
 fn taps(server_dir: &ServerDir) -> impl Iterator<Item = String> {
-    (0..ServerSpec::MAX_NICS).map(|card| ports::tap_name(&server_dir.name, card))
+    (0..ServerSpec::MAX_NICS).map(|nic| ports::tap_name(&server_dir.name, nic))
 }
 
 fn ports_among<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
@@ -247,7 +247,7 @@ fn jailed_command(server_dir: &ServerDir, definition: &RunConfig) -> Result<Comm
     let [shell, join @ ..] = jail::provide_cgroup(server_dir).prefix();
     let mut command = program::command(shell);
     command.args(join).current_dir(&server_dir.folder);
-    if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
+    if definition.nic.as_ref().is_some_and(|nic| nic.bridge.is_none()) {
         command.args(["unshare", "--net"]);
     }
     command.arg(PROGRAM).args(basic_arguments(server_dir)).args(jail::arguments(server_dir, &help()?)?);
@@ -281,7 +281,7 @@ fn add_devices(
         command.args(["-smp", &count.to_string()]);
     }
     let vhost = if build.devices.has_vhost { "on" } else { "off" };
-    for (NicConfig { number, mac, .. }, tap) in definition.cards().zip(taps(server_dir)) {
+    for (NicConfig { number, mac, .. }, tap) in definition.nics().zip(taps(server_dir)) {
         command.args([
             "-netdev",
             &format!("tap,id=net{number},ifname={tap},script=no,downscript=no,vhost={vhost}"),
@@ -347,10 +347,10 @@ fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64,
 /// The kernel command line for a direct boot. `ip=` has the kernel's format, which initramfs-tools
 /// and dracut read too, and can hold only the primary address.
 fn kernel_command_line(definition: &RunConfig) -> String {
-    let (name, card) = (&definition.name, Nic::name_of(0));
-    let address = definition.card.as_ref().map(|NicConfig { address, gateway, .. }| match address {
-        IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{card}:off", own.addr(), own.netmask()),
-        IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{card}:off", own.addr(), own.prefix_len()),
+    let (name, nic) = (&definition.name, Nic::name_of(0));
+    let address = definition.nic.as_ref().map(|NicConfig { address, gateway, .. }| match address {
+        IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{nic}:off", own.addr(), own.netmask()),
+        IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{nic}:off", own.addr(), own.prefix_len()),
     });
     format!("console=ttyS0 quiet root=/dev/vda net.ifnames=0{}", address.unwrap_or_default())
 }
@@ -487,9 +487,9 @@ impl Guest for Machine {
         self.process.has_ended()
     }
 
-    fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
+    fn open_isolated_network(&self, nic: &NicConfig) -> Result<OwnedFd, Problem> {
         let tap = ports::tap_name(&self.server_dir.name, 0);
-        self.process.in_network(|| private_link::open_isolated(&tap, card))?;
+        self.process.in_network(|| private_link::open_isolated(&tap, nic))?;
         self.process.network().map(OwnedFd::from).failed_to("find the machine's network")
     }
 

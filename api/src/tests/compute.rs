@@ -232,7 +232,7 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_customer() {
 }
 
 #[tokio::test]
-async fn a_server_shows_its_limit_and_all_cards_and_the_old_members_mean_the_first() {
+async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_first() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     host.world.submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {

@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn only_addresses_of_single_cards_have_no_flaw() {
+    fn only_addresses_of_single_nics_have_no_flaw() {
         let flawed = ["00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff", "01:00:5e:00:00:01", "33:33:00:00:00:01"];
         for text in flawed.into_iter().chain(["00:00:5e:00:01:07"]) {
             assert!(text.parse::<Mac>().unwrap().validation_error().is_some(), "{text}");

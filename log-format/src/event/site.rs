@@ -284,7 +284,7 @@ impl SourceServerSet {
             out.string("customer", &settings.customer);
             out.list(
                 "addresses",
-                settings.nics.iter().flat_map(|card| &card.addresses).map(|own| own.address),
+                settings.nics.iter().flat_map(|nic| &nic.addresses).map(|own| own.address),
             );
         }
         out.word("stopped_here", self.is_stopped_here);

@@ -146,9 +146,9 @@ impl ServerSpec {
         out.string("address", &primary.map(|own| own.address.to_string()).unwrap_or_default());
         out.string("mac", &self.nics.first().map(|nic| nic.mac.to_string()).unwrap_or_default());
         if [self, other].iter().any(|spec| spec.addresses().nth(1).is_some()) {
-            let cards = || self.nics.iter().map(|nic| (nic.name(), nic));
-            out.list("cards", cards().map(|(name, nic)| format!("{name}/{}", nic.mac)));
-            let addresses = cards().flat_map(|(name, nic)| {
+            let nics = || self.nics.iter().map(|nic| (nic.name(), nic));
+            out.list("cards", nics().map(|(name, nic)| format!("{name}/{}", nic.mac)));
+            let addresses = nics().flat_map(|(name, nic)| {
                 nic.addresses.iter().map(move |own| format!("{name}/{}", own.address))
             });
             out.list("addresses", addresses);

@@ -17,17 +17,17 @@ pub(super) fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
 
 /// What a host asks one of its servers for a check; `None` if that is none.
 pub fn health_probe_of(compute: &Compute, server: &Server, check: HealthCheckSetting) -> Option<HealthProbe> {
-    HealthProbe::of(check, run_config(compute, &server.profile, &server.place.pool).card)
+    HealthProbe::of(check, run_config(compute, &server.profile, &server.place.pool).nic)
 }
 
 /// Asks whether a server has the gateway of its first card; `None` if it has no card.
 pub fn gateway_probe(compute: &Compute, server: &Server) -> Option<HealthProbe> {
-    card_of(compute, server).map(HealthProbe::Gateway)
+    nic_of(compute, server).map(HealthProbe::Gateway)
 }
 
 /// The address at which a host calls one of its servers.
-pub fn card_of(compute: &Compute, server: &Server) -> Option<NicConfig> {
-    run_config(compute, &server.profile, &server.place.pool).card
+pub fn nic_of(compute: &Compute, server: &Server) -> Option<NicConfig> {
+    run_config(compute, &server.profile, &server.place.pool).nic
 }
 
 pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
@@ -47,15 +47,15 @@ pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
 /// site, because a telephone system may listen on those alone.
 fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
     let mut definition = run_config(compute, profile, pool);
-    let own = || profile.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
+    let own = || profile.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |own| (nic, own)));
     let is_known = |own: &NicAddress| {
         compute.network(&own.network).is_some_and(|known| known.range.contains(&own.address))
     };
     if !own().all(|(_, own)| is_known(own)) {
-        let mut cards = own().filter_map(|(card, own)| {
+        let mut nics = own().filter_map(|(nic, own)| {
             let address = IpNet::new(own.address, if own.address.is_ipv4() { 24 } else { 64 }).ok()?;
             let gateway = address.hosts().skip(1).find(|other| *other != own.address)?;
-            let Nic { mac, number, .. } = *card;
+            let Nic { mac, number, .. } = *nic;
             Some(NicConfig {
                 bridge: None,
                 awaits_bridge: false,
@@ -67,7 +67,7 @@ fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunC
                 vlan: None,
             })
         });
-        (definition.card, definition.more_addresses) = (cards.next(), cards.collect());
+        (definition.nic, definition.more_addresses) = (nics.next(), nics.collect());
     }
     definition.outside = None;
     definition.isolate();

@@ -112,8 +112,8 @@ fn count_guarded(model: &Model) -> usize {
 /// If the manifest has loosened a guard, or has chosen its owner.
 pub fn manifest(bytes: &[u8]) -> usize {
     let Ok(manifest) = serde_json::from_slice::<Manifest>(bytes) else { return 0 };
-    let card = (!manifest.cards.is_empty()).then(NicRequest::default);
-    let new = IncomingServer { spec: manifest.spec(), name: None, customer: None, card, is_on: true };
+    let nic = (!manifest.nics.is_empty()).then(NicRequest::default);
+    let new = IncomingServer { spec: manifest.spec(), name: None, customer: None, nic, is_on: true };
     let import = NewImport { new, host: None, pool: None, original: Some(manifest.id), with_trunks: false };
     let mut model = CLUSTER.clone();
     submit(

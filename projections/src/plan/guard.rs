@@ -29,7 +29,7 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
         name_servers: Vec::from_iter(BTreeSet::from_iter(name_servers)),
         networks: used.iter().map(guarded).collect(),
         servers: compute.servers_with_address().map(|(address, server)| (address, server.id)).collect(),
-        macs: compute.servers().flat_map(|server| &server.profile.nics).map(|card| card.mac).collect(),
+        macs: compute.servers().flat_map(|server| &server.profile.nics).map(|nic| nic.mac).collect(),
         forwards: forwards.collect(),
         ..hosts
     }

@@ -1,6 +1,6 @@
 //! The manifests that describe a server and its snapshots to another cluster.
 
-use engine_protocol::{Manifest, ManifestAddress, ManifestCard};
+use engine_protocol::{Manifest, ManifestAddress, ManifestNic};
 use ipnet::IpNet;
 use log_format::event::{JobKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, ServerOption, ServerSpec};
 use log_format::ids::{ClusterId, Epoch, HostId, ServerId};
@@ -82,7 +82,7 @@ impl Manifests<'_> {
                 gateway: network.map(|network| network.gateway),
             }
         };
-        let card = |nic: &Nic| ManifestCard {
+        let nic = |nic: &Nic| ManifestNic {
             number: nic.number,
             mac: nic.mac,
             addresses: nic.addresses.iter().map(address).collect(),
@@ -110,7 +110,7 @@ impl Manifests<'_> {
             memory_bytes: spec.memory_bytes,
             may_emulate: spec.may_emulate,
             grace_seconds: spec.grace_seconds,
-            cards: spec.nics.iter().map(card).collect(),
+            nics: spec.nics.iter().map(nic).collect(),
             exclusion: spec.exclusion,
             rules: spec.rules.clone(),
             tolls: spec.options.extract_if(.., |option| option.is_about_tolls()).collect(),

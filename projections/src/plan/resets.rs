@@ -48,7 +48,7 @@ pub fn after_answer(server: &Server) -> EngineRequest {
 
 fn request(server: &Server, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
     closing_ports.truncate(HiddenResets::MAX);
-    let macs = server.profile.nics.iter().map(|card| card.mac).take(HiddenResets::MAX).collect();
+    let macs = server.profile.nics.iter().map(|nic| nic.mac).take(HiddenResets::MAX).collect();
     EngineRequest::HideResets(HiddenResets {
         macs,
         closing_ports,

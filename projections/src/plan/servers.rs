@@ -647,7 +647,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
 
 /// The settings with which the engine service runs a server.
 pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
-    let config = |card: &Nic, NicAddress { network, address }: &NicAddress| {
+    let config = |nic: &Nic, NicAddress { network, address }: &NicAddress| {
         let network = compute.network(network)?;
         let address = compute.with_prefix(network, *address)?;
         let (bridge, awaits_bridge) = (Some(network.bridge.clone()), compute.awaits_bridge(network));
@@ -656,21 +656,21 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
             awaits_bridge,
             address,
             gateway: network.gateway,
-            mac: card.mac,
-            number: card.number,
+            mac: nic.mac,
+            number: nic.number,
             has_nat: compute.services_of(network).has_nat,
             vlan: compute.policy_of(network).vlan,
         })
     };
     let mut addresses =
-        profile.nics.iter().flat_map(|card| card.addresses.iter().filter_map(|own| config(card, own)));
+        profile.nics.iter().flat_map(|nic| nic.addresses.iter().filter_map(|own| config(nic, own)));
     RunConfig {
         name: profile.name.clone(),
         engine: profile.engine,
         pool: pool.to_owned(),
         memory_bytes: profile.memory_bytes,
         may_emulate: profile.may_emulate,
-        card: addresses.next(),
+        nic: addresses.next(),
         more_addresses: addresses.collect(),
         options: profile
             .engine_options()

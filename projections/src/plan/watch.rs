@@ -244,6 +244,6 @@ fn order_for(compute: &Compute, server: &Server, (holder, epoch): (HostId, Epoch
     let is_probed = compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
     // A server keeps the card that it runs with until its host hears of a change, or of its removal.
     let running = if let Condition::Running(mac) = server.condition.0 { mac } else { None };
-    let mac = running.or(server.profile.nics.first().map(|card| card.mac)).unwrap_or(Mac([0; 6]));
+    let mac = running.or(server.profile.nics.first().map(|nic| nic.mac)).unwrap_or(Mac([0; 6]));
     is_probed.then(|| WatchedServer { server: server.id, holder, epoch, network: network.clone(), address, mac, mode })
 }

@@ -739,7 +739,7 @@ fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> Strin
         (Some(new), Some(old), _) => format!("gets the address {new} in place of {old}"),
         (Some(new), None, _) => format!("gets the address {new}"),
         (None, Some(old), _) => format!("gives up the address {old}"),
-        (None, None, Some((card, _))) => format!("gets the MAC address {}", card.mac),
+        (None, None, Some((nic, _))) => format!("gets the MAC address {}", nic.mac),
         (None, None, None) if after.ports() != before.ports() => "has other rules for its ports".to_owned(),
         (None, None, None) => "was changed".to_owned(),
     };

@@ -372,12 +372,12 @@ fn set_decoys_in_lan() -> ComputeCommand {
 }
 
 fn clone_of(original: ServerId, name: &str) -> ComputeCommand {
-    let (name, card) = (name.to_owned(), NicRequest::default());
+    let (name, nic) = (name.to_owned(), NicRequest::default());
     ComputeCommand::Clone(NewClone {
         with_trunks: false,
         original,
         name,
-        card,
+        nic,
         replicate: None,
         exclusion: BackupExclusion::Never,
         is_on: true,

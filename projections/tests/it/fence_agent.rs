@@ -12,7 +12,7 @@ use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, ServerId};
 
 const PBX: ServerId = ServerId::new([1; 16]);
-const CARD: Mac = Mac([2, 0, 0, 0, 0, 1]);
+const NIC: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const ROUTER: Mac = Mac([2, 0, 0, 0, 0, 9]);
 /// The step at which the story begins, and the number of steps in a second.
 const BEGIN: u64 = 300;
@@ -31,7 +31,7 @@ fn orders(host: u64, mode: Option<WatchMode>) -> Orders {
         epoch,
         network: name.clone(),
         address: address(9),
-        mac: CARD,
+        mac: NIC,
         mode,
     });
     let network = ProbedNetwork {
@@ -78,7 +78,7 @@ impl Pair {
                 AgentAction::Renew(_, at) => return self.gate.renewed_at = self.gate.renewed_at.max(at),
                 AgentAction::Send(..) if !self.chance(link) => continue,
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
-                AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, CARD),
+                AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, NIC),
                 AgentAction::Send(_, frame) => {
                     self.target.hear(("lan", &frame), &[], now, &mut Vec::new());
                     continue;

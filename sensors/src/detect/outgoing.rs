@@ -51,7 +51,7 @@ pub(crate) enum Origin {
     /// The packet has the server's address, and has passed a router or is forged.
     AddressOnly,
     /// The packet comes from the server's card with a foreign address: it is relayed or forged.
-    CardOnly,
+    NicOnly,
 }
 
 /// What a server does to the outside.

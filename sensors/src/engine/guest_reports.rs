@@ -86,7 +86,7 @@ impl Engine {
         let packet = self.statistics.packets;
         // Reporters split long messages and drop what does not fit.
         let seen =
-            PacketContext { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, card: None };
+            PacketContext { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, nic: None };
         let server_of = |client, reported| self.tls_clients.server_of(client, (reported, addresses), now);
         if let Some(server) = server_of((source, source_port), destination) {
             (datagram.destination, datagram.destination_port) = (server.ip(), server.port());

@@ -42,7 +42,7 @@ impl Engine {
         }
         if self.is_exempt(path) {
             self.statistics.exempt += 1;
-            if seen.card.is_none() {
+            if seen.nic.is_none() {
                 self.note_forged(captured, kind, findings);
             }
             self.server_request(captured, kind, findings);

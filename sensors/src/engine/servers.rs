@@ -55,14 +55,14 @@ impl Engine {
             Packet::OtherIp | Packet::NotIp | Packet::Unreadable => return,
         };
         // A marked frame may have the card and the address of a neighbour.
-        let card = seen.card.filter(|card| self.servers.is_forged(*card, ends));
-        if let Some(&address) = card.and_then(|card| self.servers.addresses_of(card).first())
+        let nic = seen.nic.filter(|nic| self.servers.is_forged(*nic, ends));
+        if let Some(&address) = nic.and_then(|nic| self.servers.addresses_of(nic).first())
             && self.prepared.watched_tcp.has(path.victim_port)
             && let Ok(message) = &sip::parse(payload)
             && let StartLine::Request { method, .. } = message.start
         {
             let captured = CapturedMessage { message, path, source_port, is_proven: false, seen };
-            self.outgoing_request(&captured, kind_of(method), Sender { address, origin: Origin::CardOnly });
+            self.outgoing_request(&captured, kind_of(method), Sender { address, origin: Origin::NicOnly });
         }
     }
 
@@ -87,7 +87,7 @@ impl Engine {
         {
             return;
         }
-        let is_own = seen.card.is_some_and(|card| self.servers.addresses_of(card).contains(&path.source));
+        let is_own = seen.nic.is_some_and(|nic| self.servers.addresses_of(nic).contains(&path.source));
         let origin = if is_own { Origin::Own } else { Origin::AddressOnly };
         self.outgoing_request(captured, kind, Sender { address: path.source, origin });
     }
@@ -152,7 +152,7 @@ impl Engine {
             let Suspicion { sender, offence, flow: (path, port), detection, seen } = due;
             let Some(count) = self.outgoing.confirm((sender, offence), path, now) else { continue };
             let detection = Detection { count, ..detection };
-            if sender.origin == Origin::CardOnly {
+            if sender.origin == Origin::NicOnly {
                 let about = (NoteKind::SpoofSuspected, detection.rule as u64);
                 self.note((path, port), about, (&detection, seen), findings);
             }

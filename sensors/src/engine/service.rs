@@ -99,8 +99,8 @@ impl Engine {
         if seen.is_tunnelled || segment.is_opening() || !self.service.follows(source) {
             return;
         }
-        let is_genuine = match seen.card {
-            Some(card) => self.servers.addresses_of(card).contains(&source),
+        let is_genuine = match seen.nic {
+            Some(nic) => self.servers.addresses_of(nic).contains(&source),
             None => self.service.has_sender(source, self.sender) || !self.is_near(destination),
         };
         if !is_genuine {
@@ -125,8 +125,8 @@ impl Engine {
         if origin.is_proven() || passage.sender == 0 {
             return true;
         }
-        match seen.card {
-            Some(card) => self.servers.addresses_of(card).contains(&passage.from.ip()),
+        match seen.nic {
+            Some(nic) => self.servers.addresses_of(nic).contains(&passage.from.ip()),
             None => self.service.is_own_sender(passage) || !self.is_near(passage.to.ip()),
         }
     }

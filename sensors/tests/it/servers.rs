@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use log_format::event::{Evidence, NoteKind, Rule, Sanction, Scope};
-use sensors::{Card, Policy, VirtualServer};
+use sensors::{GuestNic, Policy, VirtualServer};
 use sip::builder::Response;
 
 use crate::catalogue::{first, refused_call};
@@ -35,13 +35,13 @@ fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
         customer: customer.to_owned(),
         addresses: vec![address.into()],
         allowed: Vec::new(),
-        cards: vec![Card { mac: mac_of(address), only_to: None }],
+        nics: vec![GuestNic { mac: mac_of(address), only_to: None }],
     };
     let (servers, never) = (all.map(server).to_vec(), all.map(|(address, _)| address.into()).to_vec());
     let mut policy = Policy { servers, never, ..Policy::default() };
     change(&mut policy);
     let mut wire = Wire::new(policy);
-    wire.cards = all.map(|(address, _)| (address, mac_of(address))).to_vec();
+    wire.nics = all.map(|(address, _)| (address, mac_of(address))).to_vec();
     wire
 }
 
@@ -197,7 +197,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         if is_marked {
             wire.marked = Some(UNKNOWN_SOURCE);
         } else {
-            wire.cards.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
+            wire.nics.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
         }
         register_at(&mut wire, &phone(UNKNOWN_SOURCE, 5060, "100"), PBX, PASSWORD);
         options(&mut wire, (sip_at(UNKNOWN_SOURCE), decoy), "100", None);
@@ -211,7 +211,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         assert!(wire.engine.drain_registered().is_empty());
 
         // The forgery does not exempt the address either.
-        (wire.marked, wire.cards) = (None, wire.cards[..3].to_vec());
+        (wire.marked, wire.nics) = (None, wire.nics[..3].to_vec());
         guess(&mut wire, UNKNOWN_SOURCE, OWN, 10);
         assert!(is_blocked(&wire));
     }
@@ -220,7 +220,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
 #[test]
 fn a_server_cannot_have_its_neighbour_blamed() {
     let mut wire = wire();
-    wire.cards[1].1 = mac_of(ATTACKER);
+    wire.nics[1].1 = mac_of(ATTACKER);
     guess(&mut wire, OWN.ip().octets(), PBX, 100);
     assert!(verdicts(&mut wire).iter().all(|seen| (seen.0, seen.4) == (ATTACKER.into(), Sanction::Observe)));
     assert_eq!(wire.verdicts.len(), 1);
@@ -230,9 +230,9 @@ fn a_server_cannot_have_its_neighbour_blamed() {
 fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_has_copied_its_mac() {
     let allowed = wire_with(|policy| policy.servers[0].allowed = vec!["203.0.113.0/24".parse().unwrap()]);
     let copied =
-        wire_with(|policy| policy.servers[0].cards[0].only_to = Some(vec!["10.9.0.0/24".parse().unwrap()]));
+        wire_with(|policy| policy.servers[0].nics[0].only_to = Some(vec!["10.9.0.0/24".parse().unwrap()]));
     for mut wire in [allowed, copied] {
-        wire.cards.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
+        wire.nics.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
         guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
         let blocked: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
         assert_eq!(blocked, [(UNKNOWN_SOURCE.into(), Evidence::Proven, Sanction::Block)]);

@@ -175,9 +175,9 @@ fn both_ends_forged_through_the_router_make_nothing_while_a_phone_next_door_coun
         }
         host.after(60)
     };
-    host.wire.cards = vec![([0; 4], [2; 6])];
+    host.wire.nics = vec![([0; 4], [2; 6])];
     assert_eq!(converse(&mut host), Summary::default());
-    host.wire.cards = vec![(PBX.ip().octets(), [2; 6])];
+    host.wire.nics = vec![(PBX.ip().octets(), [2; 6])];
     let genuine = converse(&mut host);
     assert_eq!((genuine.phones, genuine.calls, genuine.trunks.len()), (Some(1), Some(1), 1));
 }

@@ -23,7 +23,7 @@ pub(crate) struct Wire {
     /// Captured bytes of each frame.
     pub(crate) snap_length: usize,
     /// Source addresses with their MAC addresses. If there are any, frames have Ethernet headers.
-    pub(crate) cards: Vec<([u8; 4], [u8; 6])>,
+    pub(crate) nics: Vec<([u8; 4], [u8; 6])>,
     /// The source address of the frames that a port filter marks as forged.
     pub(crate) marked: Option<[u8; 4]>,
     frames: u64,
@@ -59,7 +59,7 @@ impl Wire {
             verdicts: Vec::new(),
             notes: Vec::new(),
             snap_length: usize::MAX,
-            cards: Vec::new(),
+            nics: Vec::new(),
             marked: None,
             frames: 0,
             identifiers: 0,
@@ -81,8 +81,8 @@ impl Wire {
         self.frames += 1;
         let is_from = |source: &[u8; 4]| bytes.get(12..16) == Some(&source[..]);
         let is_marked = self.marked.as_ref().is_some_and(is_from);
-        let mac = self.cards.iter().find(|(source, _)| is_from(source)).map_or([4; 6], |(_, mac)| *mac);
-        let ethernet = (!self.cards.is_empty()).then(|| [&[4; 6][..], &mac, &[8, 0], bytes].concat());
+        let mac = self.nics.iter().find(|(source, _)| is_from(source)).map_or([4; 6], |(_, mac)| *mac);
+        let ethernet = (!self.nics.is_empty()).then(|| [&[4; 6][..], &mac, &[8, 0], bytes].concat());
         let bytes = ethernet.as_deref().unwrap_or(bytes);
         let frame = Frame {
             at: self.now,

@@ -347,7 +347,7 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
     let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for Server { profile, .. } in state.servers() {
         let is_own = profile.addresses().all(|own| addresses.insert(own.address))
-            && profile.nics.iter().all(|card| macs.insert(card.mac.0));
+            && profile.nics.iter().all(|nic| macs.insert(nic.mac.0));
         holds(is_own && names.insert(&profile.name), || format!("another server has a part of {profile:?}"))?;
     }
     Ok(())

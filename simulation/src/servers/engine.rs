@@ -409,7 +409,7 @@ impl Engine {
                     self.attach(ceph, *fence, false)?;
                 }
                 let volume = self.store(ceph, pool, *server)?.volume(*server, pool).ok_or_else(missing)?;
-                let mac = definition.card.as_ref().map(|card| card.mac);
+                let mac = definition.nic.as_ref().map(|nic| nic.mac);
                 if !self.guests.contains_key(server) {
                     self.definitions.insert(*server, definition.clone());
                     self.record_use(*fence, pool);
@@ -491,7 +491,7 @@ impl Engine {
             self.fill_volume(ceph, fence, &definition.pool, writes)?;
         }
         self.caches.insert(fence.server, (definition.pool.clone(), writes));
-        self.guests.insert(fence.server, definition.card.as_ref().map(|card| card.mac));
+        self.guests.insert(fence.server, definition.nic.as_ref().map(|nic| nic.mac));
         self.arrived.insert(fence.server, fence.epoch);
         self.definitions.insert(fence.server, definition.clone());
         Ok(())

@@ -219,7 +219,7 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
         is_forced,
         reason: String::new(),
     };
-    let (name, card) = ("new".to_owned(), NicRequest::default());
+    let (name, nic) = ("new".to_owned(), NicRequest::default());
     let command = match kind {
         Kind::Pool => users::pool(HOME),
         Kind::Create => ComputeCommand::Create(users::new_server(&name), Vec::new(), None),
@@ -227,13 +227,13 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
             with_trunks: false,
             original: server,
             name,
-            card,
+            nic,
             replicate: None,
             exclusion: BackupExclusion::Never,
             is_on: true,
         }),
         Kind::Restore => {
-            ComputeCommand::Restore { with_trunks: false, point, name: Some(name), card: Some(card) }
+            ComputeCommand::Restore { with_trunks: false, point, name: Some(name), nic: Some(nic) }
         }
         Kind::Delete => ComputeCommand::Delete(server),
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),

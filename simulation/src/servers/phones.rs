@@ -99,7 +99,7 @@ impl Engine {
     }
 
     pub(super) fn has_server_on_network(&self, now: Duration) -> bool {
-        self.definitions.iter().any(|(server, own)| own.card.is_some() && self.is_plugged_in(*server, now))
+        self.definitions.iter().any(|(server, own)| own.nic.is_some() && self.is_plugged_in(*server, now))
     }
 
     fn is_mute(&self, server: ServerId) -> bool {
@@ -134,11 +134,11 @@ impl Engine {
             }
         }
         let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else { return None };
-        let mut cards = self.definitions.iter().filter_map(|(server, own)| Some((*server, own.card.as_ref()?)));
-        let (server, card) =
-            cards.find(|(server, card)| card.address.addr() == *address && self.is_plugged_in(*server, now))?;
+        let mut nics = self.definitions.iter().filter_map(|(server, own)| Some((*server, own.nic.as_ref()?)));
+        let (server, nic) =
+            nics.find(|(server, nic)| nic.address.addr() == *address && self.is_plugged_in(*server, now))?;
         let is_dropped = matches!(frame, Frame::WhoServes(..)) && self.is_mute(server);
-        (!is_dropped).then_some(Frame::Has(*address, card.mac))
+        (!is_dropped).then_some(Frame::Has(*address, nic.mac))
     }
 }
 

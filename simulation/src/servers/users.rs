@@ -165,7 +165,7 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     }
     if servers.is_empty() || (has_room && prng.chance(50)) {
         return Some(ComputeCommand::Create(
-            NewServer { card: card(prng), ..new_server(&name(prng)) },
+            NewServer { nic: nic(prng), ..new_server(&name(prng)) },
             Vec::new(),
             None,
         ));
@@ -195,7 +195,7 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
             with_trunks: false,
             point: point?,
             name: Some(name(prng)),
-            card: Some(card(prng)),
+            nic: Some(nic(prng)),
         },
         13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
         15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
@@ -224,7 +224,7 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
             with_trunks: false,
             original: server.id,
             name: name(prng),
-            card: card(prng),
+            nic: nic(prng),
             replicate: None,
             exclusion: BackupExclusion::Next,
             is_on: true,
@@ -233,7 +233,7 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
         5..=7 => {
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();
             let change = ServerChange {
-                mac: card(prng).mac,
+                mac: nic(prng).mac,
                 is_live: prng.chance(500),
                 grace_seconds,
                 ..ServerChange::default()
@@ -274,9 +274,9 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
         return Some(ComputeCommand::add_plain_network(network));
     }
     let request = if prng.chance(500) {
-        NicRequest { network: Some(name), address: None, ..card(prng) }
+        NicRequest { network: Some(name), address: None, ..nic(prng) }
     } else {
-        card(prng)
+        nic(prng)
     };
     let own = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|own| own.address);
     Some(match (own, prng.below(4)) {
@@ -290,7 +290,7 @@ fn name(prng: &mut Prng) -> String {
     format!("pbx{}", prng.below(6))
 }
 
-fn card(prng: &mut Prng) -> NicRequest {
+fn nic(prng: &mut Prng) -> NicRequest {
     let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
     NicRequest {
         network: Some("lan".to_owned()),

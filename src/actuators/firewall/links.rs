@@ -103,11 +103,11 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
     // A bridge that leads out only through VLANs of one card gets all outside traffic from it.
     let bridge = above.last().copied().unwrap_or(link);
     if bridge.kind == Kind::Bridge {
-        let mut cards =
+        let mut nics =
             links.iter().filter(|it| it.master == Some(bridge.number) && it.is_uplink()).map(below);
-        let first = cards.next().unwrap_or_default();
-        found.extend(cards.fold(first, |mut shared, other| {
-            shared.retain(|card| other.contains(card));
+        let first = nics.next().unwrap_or_default();
+        found.extend(nics.fold(first, |mut shared, other| {
+            shared.retain(|nic| other.contains(nic));
             shared
         }));
     }

@@ -75,11 +75,11 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     }
     let (after, is_applied) = display::wait_until_changes_applied(host, name)?;
     let when = if is_applied { "" } else { " from its next start" };
-    for (card, address) in addresses_only_in_first(&before, &after) {
-        println!("{name} no longer has {address} on {card}{when}");
+    for (nic, address) in addresses_only_in_first(&before, &after) {
+        println!("{name} no longer has {address} on {nic}{when}");
     }
-    for (card, address) in addresses_only_in_first(&after, &before) {
-        println!("{name} has {address} on {card}{when}");
+    for (nic, address) in addresses_only_in_first(&after, &before) {
+        println!("{name} has {address} on {nic}{when}");
     }
     if before.nics == after.nics {
         println!("{name} has that address already");
@@ -92,9 +92,9 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 /// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
 fn addresses_only_in_first(one: &Server, other: &Server) -> Vec<(String, String)> {
     let has =
-        |address: &str| other.nics.iter().flat_map(|card| &card.addresses).any(|own| own.address == address);
-    let all = one.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, &own.address)));
+        |address: &str| other.nics.iter().flat_map(|nic| &nic.addresses).any(|own| own.address == address);
+    let all = one.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |own| (nic, &own.address)));
     all.filter(|(_, address)| !has(address))
-        .map(|(card, address)| (plain(&card.name), plain(address)))
+        .map(|(nic, address)| (plain(&nic.name), plain(address)))
         .collect()
 }

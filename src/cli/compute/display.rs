@@ -105,7 +105,7 @@ const PROCESS_TABLE: Table<ServerProcess, 4> = Table {
 };
 
 fn all_addresses(server: &Server) -> impl Iterator<Item = &String> {
-    server.nics.iter().flat_map(|card| &card.addresses).map(|own| &own.address)
+    server.nics.iter().flat_map(|nic| &nic.addresses).map(|own| &own.address)
 }
 
 /// Joins a server's addresses for one table cell.
@@ -123,13 +123,13 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
             ("MAC", format_mac(server)),
         ];
     }
-    let row = |(place, card): (usize, &ServerNic)| {
+    let row = |(place, nic): (usize, &ServerNic)| {
         let addresses =
-            card.addresses.iter().map(|own| format!("{} ({})", plain(&own.address), plain(&own.network)));
-        let mac = if place == 0 { format_mac(server) } else { plain(&card.mac) };
+            nic.addresses.iter().map(|own| format!("{} ({})", plain(&own.address), plain(&own.network)));
+        let mac = if place == 0 { format_mac(server) } else { plain(&nic.mac) };
         (
             "interface",
-            format!("{}: {}, MAC {mac}", plain(&card.name), addresses.collect::<Vec<_>>().join(", ")),
+            format!("{}: {}, MAC {mac}", plain(&nic.name), addresses.collect::<Vec<_>>().join(", ")),
         )
     };
     server.nics.iter().enumerate().map(row).collect()
@@ -397,13 +397,13 @@ pub(super) fn format_location(server: &Server) -> String {
         | ServerState::Unknown
         | ServerState::Other(_) => ("is stopped", ""),
     };
-    let card = match &server.address {
+    let nic = match &server.address {
         None => "without a network".to_owned(),
         Some(_) => {
             format!("at {}, MAC {}", format_addresses(all_addresses(server)).replace(',', ", "), format_mac(server))
         }
     };
-    format!("{} {does} on {} {card}{but}", plain(&server.name), plain(&server.host.name))
+    format!("{} {does} on {} {nic}{but}", plain(&server.name), plain(&server.host.name))
 }
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.

@@ -270,7 +270,7 @@ pub struct Create {
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     #[command(flatten)]
-    card: NicArguments,
+    nic: NicArguments,
     /// The server's memory, such as 64M or 2G [default: 512M]
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
@@ -320,7 +320,7 @@ pub struct CloneServer {
     #[arg(value_parser = named)]
     new: String,
     #[command(flatten)]
-    card: NicArguments,
+    nic: NicArguments,
     /// Include the clone in this replication job, to a host or to a site
     #[arg(long, value_name = "JOB")]
     replicate: Option<String>,
@@ -542,9 +542,9 @@ impl Create {
             cpu_model: self.cpu_model.clone(),
             time_zone: self.time_zone.clone(),
             root_password: self.root_password_stdin.then(secret::password).transpose()?,
-            network: self.card.network.clone(),
-            address: self.card.address.clone(),
-            mac: self.card.mac.clone(),
+            network: self.nic.network.clone(),
+            address: self.nic.address.clone(),
+            mac: self.nic.mac.clone(),
             memory_bytes: self.memory,
             cpus: self.cpus.map(Cpus::number),
             grace_seconds: self.grace,
@@ -647,9 +647,9 @@ pub(super) fn print_accounts(ServerCreated { accounts, echo_number, .. }: &Serve
 }
 
 fn clone(
-    CloneServer { target, new, card, replicate, exclude_from_backup, no_start, with_trunks }: &CloneServer,
+    CloneServer { target, new, nic, replicate, exclude_from_backup, no_start, with_trunks }: &CloneServer,
 ) -> Result<(), Failure> {
-    let NicArguments { network, address, mac } = card;
+    let NicArguments { network, address, mac } = nic;
     let form = PostServerClone {
         name: new.clone(),
         network: network.clone(),

@@ -2,7 +2,7 @@
 //! It can be repeated. docs/internals/transfers.md has the reasons.
 
 mod adapted;
-mod cards;
+mod nics;
 mod mounts;
 mod names;
 mod units;
@@ -17,7 +17,7 @@ pub(crate) use self::adapted::{adapted_files, list_adapted_files};
 use super::config_files::{ConfigFiles, Entry};
 use super::managed::ManagedFiles;
 use super::{name_servers, network, real_time};
-use crate::card_names::{self, FormerCard};
+use crate::nic_names::{self, FormerNic};
 use crate::problem::IoContext;
 
 /// The folder in the guest that keeps the original of each changed file, under its path.
@@ -88,10 +88,10 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
 fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult {
     let lines = settings.lines().take_while(|line| !line.starts_with('['));
     let value = |key: &str| lines.clone().find_map(|line| line.strip_prefix(key)).map(str::trim);
-    let of_card = |key: &str| value("net0:")?.split(',').find_map(|part| part.strip_prefix(key));
+    let of_nic = |key: &str| value("net0:")?.split(',').find_map(|part| part.strip_prefix(key));
     ImportResult {
-        address: of_card("ip=").and_then(|range| range.split('/').next()?.parse().ok()).or(arrival.address),
-        mac: of_card("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
+        address: of_nic("ip=").and_then(|range| range.split('/').next()?.parse().ok()).or(arrival.address),
+        mac: of_nic("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
         memory_bytes: value("memory:")
             .and_then(|mebibytes| mebibytes.parse::<u64>().ok()?.checked_mul(1 << 20)),
         changes: arrival.changes,
@@ -99,7 +99,7 @@ fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult 
 }
 
 impl Adaptation<'_> {
-    fn adapt(&mut self) -> io::Result<cards::FoundSettings> {
+    fn adapt(&mut self) -> io::Result<nics::FoundSettings> {
         self.attempt("mounts", mounts::adapt)?;
         self.attempt("units", |adaptation| {
             if real_time::set_aside(adaptation.files)? {
@@ -110,11 +110,11 @@ impl Adaptation<'_> {
             }
             units::adapt(adaptation)
         })?;
-        let former = FormerCard::parse_all(&self.files.read_text(card_names::GUEST_FILE));
-        let primary = former.first().map(|card| card.name.as_str());
-        let found = self.attempt("interfaces", |adaptation| cards::adapt(adaptation, primary))?;
+        let former = FormerNic::parse_all(&self.files.read_text(nic_names::GUEST_FILE));
+        let primary = former.first().map(|nic| nic.name.as_str());
+        let found = self.attempt("interfaces", |adaptation| nics::adapt(adaptation, primary))?;
         let written = self.attempt("network managers", |adaptation| {
-            network::keep_managers_off_cards(adaptation.files, &former)
+            network::keep_managers_off_nics(adaptation.files, &former)
         })?;
         written.iter().for_each(|path| self.note(path, "now leaves the interfaces to Palisade"));
         adapted::note_accounts(self);

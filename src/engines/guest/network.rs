@@ -6,7 +6,7 @@ use engine_protocol::RunConfig;
 use log_format::event::Nic;
 
 use super::config_files::{ConfigFiles, Entry};
-use crate::card_names::{CardNames, FormerCard};
+use crate::nic_names::{NicNames, FormerNic};
 
 const FORWARDS_FILE: &str = "etc/palisade/forwards";
 const FORWARDS_HEADING: &str =
@@ -60,20 +60,20 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
 pub(super) fn update_ifupdown_hook(
     files: &ConfigFiles,
     definition: &RunConfig,
-    names: &CardNames,
+    names: &NicNames,
 ) -> io::Result<()> {
     if !files.exists(IFUPDOWN_SETTINGS) {
         return Ok(());
     }
     let mut script = IFUPDOWN_HOOK_START.to_owned();
-    for card in definition.cards() {
-        let name = names.name_of(card.number);
+    for nic in definition.nics() {
+        let name = names.name_of(nic.number);
         script += &format!("{name})\n    ip link set dev {name} up\n");
-        for given in definition.addresses().filter(|given| given.number == card.number) {
+        for given in definition.addresses().filter(|given| given.number == nic.number) {
             let options = if given.gateway.is_ipv4() { "broadcast +" } else { "nodad" };
             script += &format!("    ip address add {} {options} dev {name}\n", given.address);
         }
-        for given in definition.default_routes().filter(|given| given.number == card.number) {
+        for given in definition.default_routes().filter(|given| given.number == nic.number) {
             let on_link = if given.address.contains(&given.gateway) { "" } else { " onlink" };
             script += &format!("    ip route add default via {} dev {name}{on_link}\n", given.gateway);
         }
@@ -86,12 +86,12 @@ pub(super) fn update_ifupdown_hook(
 /// Keeps NetworkManager, dhcpcd and systemd-networkd from clearing the cards of a new container.
 /// Returns the files that it has written. An image has its file for systemd-networkd already, which
 /// only lacks the former names.
-pub(super) fn keep_managers_off_cards(
+pub(super) fn keep_managers_off_nics(
     files: &ConfigFiles,
-    former: &[FormerCard],
+    former: &[FormerNic],
 ) -> io::Result<Vec<&'static str>> {
     let former_names =
-        former.iter().map(|card| card.name.as_str()).filter(|name| !name.starts_with(Nic::PREFIX));
+        former.iter().map(|nic| nic.name.as_str()).filter(|name| !name.starts_with(Nic::PREFIX));
     let names = Vec::from_iter([USUAL_NAMES].into_iter().chain(former_names));
     let mut wanted = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {

@@ -12,7 +12,7 @@ use log_format::event::{Cpus, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use super::cgroup;
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::cgroups::find_controller;
 use crate::engine::{FIRST_ID, IDS};
 use crate::program;
@@ -43,7 +43,7 @@ impl Machine {
 pub(super) fn render(
     name: &str,
     definition: &RunConfig,
-    names: &CardNames,
+    names: &NicNames,
     launch: &Launch,
     machine: &Machine,
 ) -> String {
@@ -95,14 +95,14 @@ pub(super) fn text_of(lines: &[String]) -> String {
 }
 
 /// The part of the configuration that can change while the container runs.
-fn changeable_lines(definition: &RunConfig, names: &CardNames, machine: &Machine) -> Vec<String> {
+fn changeable_lines(definition: &RunConfig, names: &NicNames, machine: &Machine) -> Vec<String> {
     let limit = ServerOption::cpus(&definition.options).map(|cpus| cpu_line(*cpus, machine));
     let mut lines = Vec::from_iter(limit);
-    if definition.card.is_none() {
+    if definition.nic.is_none() {
         lines.extend(["net.0.type = empty", "net.0.flags = up"].map(str::to_owned));
     }
-    for (index, card) in definition.cards().enumerate() {
-        lines.extend(card_lines(definition, names, card).iter().map(|line| format!("net.{index}.{line}")));
+    for (index, nic) in definition.nics().enumerate() {
+        lines.extend(nic_lines(definition, names, nic).iter().map(|line| format!("net.{index}.{line}")));
     }
     lines
 }
@@ -112,14 +112,14 @@ fn cpu_line(cpus: Cpus, machine: &Machine) -> String {
     format!("{}.{file} = {value}", if machine.has_cpu_in_cgroup_v1 { "cgroup" } else { "cgroup2" })
 }
 
-fn card_lines(definition: &RunConfig, names: &CardNames, card: &NicConfig) -> Vec<String> {
+fn nic_lines(definition: &RunConfig, names: &NicNames, nic: &NicConfig) -> Vec<String> {
     let mut lines = vec![
         "type = veth".to_owned(),
-        format!("name = {}", names.name_of(card.number)),
+        format!("name = {}", names.name_of(nic.number)),
         "flags = up".to_owned(),
-        format!("hwaddr = {}", card.mac),
+        format!("hwaddr = {}", nic.mac),
     ];
-    for own in definition.addresses().filter(|own| own.number == card.number) {
+    for own in definition.addresses().filter(|own| own.number == nic.number) {
         let (family, address) = match own.address {
             IpNet::V4(address) if 31 <= address.prefix_len() => ("ipv4", format!("{address} 0.0.0.0")),
             IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
@@ -130,19 +130,20 @@ fn card_lines(definition: &RunConfig, names: &CardNames, card: &NicConfig) -> Ve
             lines.push(format!("{family}.gateway = {}", own.gateway));
         }
     }
-    lines.extend(card.bridge.iter().map(|bridge| format!("link = {bridge}")));
+    lines.extend(nic.bridge.iter().map(|bridge| format!("link = {bridge}")));
     lines
 }
 
 /// The settings that can change while a container runs: its network cards and its CPU limit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LiveSettings {
-    pub(super) cards: Vec<Card>,
+    #[serde(rename = "cards")]
+    pub(super) nics: Vec<LxcNic>,
     pub(super) cpu_limit: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Card {
+pub(super) struct LxcNic {
     pub(super) name: String,
     pub(super) bridge: String,
     pub(super) addresses: Vec<IpNet>,
@@ -150,7 +151,7 @@ pub(super) struct Card {
 }
 
 impl LiveSettings {
-    pub(super) fn from_definition(definition: &RunConfig, names: &CardNames) -> Self {
+    pub(super) fn from_definition(definition: &RunConfig, names: &NicNames) -> Self {
         Self::of(&text_of(&changeable_lines(definition, names, &Machine::probe())))
     }
 
@@ -158,16 +159,16 @@ impl LiveSettings {
     pub(super) fn of(config: &str) -> Self {
         let mut given = Self::default();
         for (key, value) in config.lines().filter_map(|line| line.split_once(" = ")) {
-            let of_card = key.strip_prefix("lxc.net.").and_then(|key| Some(key.split_once('.')?.1));
+            let of_nic = key.strip_prefix("lxc.net.").and_then(|key| Some(key.split_once('.')?.1));
             let first_word = value.split(' ').next().unwrap_or_default();
-            match (of_card, given.cards.last_mut()) {
-                (Some("name"), _) => given.cards.push(Card { name: value.to_owned(), ..Card::default() }),
-                (Some("link"), Some(card)) => value.clone_into(&mut card.bridge),
-                (Some("ipv4.address" | "ipv6.address"), Some(card)) => {
-                    card.addresses.extend(first_word.parse::<IpNet>())
+            match (of_nic, given.nics.last_mut()) {
+                (Some("name"), _) => given.nics.push(LxcNic { name: value.to_owned(), ..LxcNic::default() }),
+                (Some("link"), Some(nic)) => value.clone_into(&mut nic.bridge),
+                (Some("ipv4.address" | "ipv6.address"), Some(nic)) => {
+                    nic.addresses.extend(first_word.parse::<IpNet>())
                 }
-                (Some("ipv4.gateway" | "ipv6.gateway"), Some(card)) => {
-                    card.gateways.extend(value.parse::<IpAddr>())
+                (Some("ipv4.gateway" | "ipv6.gateway"), Some(nic)) => {
+                    nic.gateways.extend(value.parse::<IpAddr>())
                 }
                 (None, _) if key.contains(".cpu.") => given.cpu_limit = Some(value.to_owned()),
                 _ => {}

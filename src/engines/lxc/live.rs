@@ -10,7 +10,7 @@ use log_format::event::{Problem, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use super::Container;
-use super::config::{Card, LiveSettings};
+use super::config::{LxcNic, LiveSettings};
 use super::network_losses::Losses;
 use crate::engine::Guest;
 use crate::network::filter::PortFiles;
@@ -43,7 +43,7 @@ impl Container {
             || self.last_change().is_some_and(|changed| !changed.is_done)
             || self
                 .current_settings()
-                .is_some_and(|given| given != LiveSettings::from_definition(definition, &self.card_names()))
+                .is_some_and(|given| given != LiveSettings::from_definition(definition, &self.nic_names()))
     }
 
     /// Makes sure that the next reboot shows as [`Self::is_outdated`].
@@ -69,27 +69,27 @@ impl Container {
     pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
         let ended = || failed("the container has ended");
         let (init, wanted) =
-            (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition, &self.card_names()));
+            (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition, &self.nic_names()));
         let note = |given: &LiveSettings, is_done| {
             let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
             records::replace_without_sync(&self.server_dir.folder.join(FILE), &changed)
         };
         let mut then = self.current_settings().unwrap_or_default();
-        then.cards = self.replace_cards(&init, then.cards, definition)?;
-        then.cards.resize_with(wanted.cards.len(), Card::default);
-        for (old, card) in then.cards.iter_mut().zip(&wanted.cards) {
-            old.name.clone_from(&card.name);
-            old.addresses.retain(|address| !card.addresses.contains(address));
-            old.addresses.extend(&card.addresses);
+        then.nics = self.replace_nics(&init, then.nics, definition)?;
+        then.nics.resize_with(wanted.nics.len(), LxcNic::default);
+        for (old, nic) in then.nics.iter_mut().zip(&wanted.nics) {
+            old.name.clone_from(&nic.name);
+            old.addresses.retain(|address| !nic.addresses.contains(address));
+            old.addresses.extend(&nic.addresses);
         }
         // Record the cards now, or each retry of a refused address would replace all cards again.
         note(&then, false)?;
         init.in_network(|| {
-            let cards = || then.cards.iter().zip(&wanted.cards);
-            cards()
-                .zip(definition.cards())
-                .try_for_each(|((old, card), config)| update_addresses(old, card, config))?;
-            cards().try_for_each(|(old, card)| add_default_routes(old, card))
+            let nics = || then.nics.iter().zip(&wanted.nics);
+            nics()
+                .zip(definition.nics())
+                .try_for_each(|((old, nic), config)| update_addresses(old, nic, config))?;
+            nics().try_for_each(|(old, nic)| add_default_routes(old, nic))
         })?;
         if then.cpu_limit != wanted.cpu_limit {
             self.cgroups().ok_or_else(ended)?.limit_cpus(ServerOption::cpus(&definition.options).copied())?;
@@ -100,19 +100,19 @@ impl Container {
     /// Adds what the cards lack of their settings. A default route of the guest's own stays.
     pub(super) fn restore_addresses_and_routes(&self) -> Result<(), Problem> {
         let init = self.init().ok_or_else(|| failed("the container has ended"))?;
-        let cards = self.current_settings().unwrap_or_default().cards;
-        let addresses = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
-        let losses = Losses::of(init.id(), &addresses, &self.card_names()).unwrap_or_default();
+        let nics = self.current_settings().unwrap_or_default().nics;
+        let addresses = Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));
+        let losses = Losses::of(init.id(), &addresses, &self.nic_names()).unwrap_or_default();
         init.in_network(|| {
             let mut outcome = Ok(());
-            for card in &cards {
-                for address in card.addresses.iter().filter(|own| losses.addresses.contains(&own.addr())) {
+            for nic in &nics {
+                for address in nic.addresses.iter().filter(|own| losses.addresses.contains(&own.addr())) {
                     let _only_a_duplicate_is_there =
-                        ip(&format!("address delete {address} dev {}", card.name));
-                    outcome = outcome.and(add_address(&card.name, *address));
+                        ip(&format!("address delete {address} dev {}", nic.name));
+                    outcome = outcome.and(add_address(&nic.name, *address));
                 }
-                for gateway in card.gateways.iter().filter(|own| losses.lacks_route_via(**own)) {
-                    outcome = outcome.and(set_default_route("add", card, *gateway));
+                for gateway in nic.gateways.iter().filter(|own| losses.lacks_route_via(**own)) {
+                    outcome = outcome.and(set_default_route("add", nic, *gateway));
                 }
             }
             outcome
@@ -122,12 +122,12 @@ impl Container {
     /// Removes and adds network cards, and returns the cards that were kept. Ports are matched with
     /// cards by order, so cards after a new one are replaced too, and all cards if the counts
     /// differ.
-    fn replace_cards(
+    fn replace_nics(
         &self,
         init: &Process,
-        given: Vec<Card>,
+        given: Vec<LxcNic>,
         definition: &RunConfig,
-    ) -> Result<Vec<Card>, Problem> {
+    ) -> Result<Vec<LxcNic>, Problem> {
         let links = || netlink::links().failed_to("list the host's interfaces");
         let before = links()?;
         let (found, files) = (self.ports(&before)?, PortFiles(&self.server_dir.folder));
@@ -140,23 +140,23 @@ impl Container {
             let has_gone = || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
             ports::remove(port).or_else(|problem| if has_gone() { Ok(()) } else { Err(problem) })?;
         }
-        let names = self.card_names();
+        let names = self.nic_names();
         let is_matched = found.len() == given.len();
         let (mut wanted, mut given, mut kept) =
-            (definition.cards().peekable(), given.into_iter(), Vec::new());
+            (definition.nics().peekable(), given.into_iter(), Vec::new());
         for port in found {
-            match given.next().filter(|card| {
-                is_matched && wanted.next_if(|next| names.name_of(next.number) == card.name).is_some()
+            match given.next().filter(|nic| {
+                is_matched && wanted.next_if(|next| names.name_of(next.number) == nic.name).is_some()
             }) {
-                Some(card) => kept.push(card),
+                Some(nic) => kept.push(nic),
                 None => ports::remove(port)?,
             }
         }
-        for (card, bridge) in wanted.filter_map(|card| Some((card, card.bridge.as_ref()?))) {
-            ports::add_card(init.id(), &names.name_of(card.number), card, ports::mtu_of(&before, bridge)?)?;
+        for (nic, bridge) in wanted.filter_map(|nic| Some((nic, nic.bridge.as_ref()?))) {
+            ports::add_nic(init.id(), &names.name_of(nic.number), nic, ports::mtu_of(&before, bridge)?)?;
         }
         let after = links()?;
-        let bridges = definition.cards().filter_map(|card| Some((card.number, card.bridge.as_ref()?)));
+        let bridges = definition.nics().filter_map(|nic| Some((nic.number, nic.bridge.as_ref()?)));
         for (port, (number, bridge)) in self.ports(&after)?.into_iter().zip(bridges) {
             if !ports::is_plugged(&after, port, Some(bridge)) {
                 files.attach(number, &after, port, bridge)?;
@@ -168,15 +168,15 @@ impl Container {
 
 /// Gives a card its addresses, from inside the container's network. For a new card, `old` names no
 /// bridge.
-fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), Problem> {
-    let name = &card.name;
-    if old.bridge != card.bridge {
+fn update_addresses(old: &LxcNic, nic: &LxcNic, config: &NicConfig) -> Result<(), Problem> {
+    let name = &nic.name;
+    if old.bridge != nic.bridge {
         ip(&format!("link set dev {name} address {} up", config.mac))?;
     }
-    for address in &card.addresses {
+    for address in &nic.addresses {
         add_address(name, *address)?;
     }
-    for address in old.addresses.iter().filter(|address| !card.addresses.contains(address)) {
+    for address in old.addresses.iter().filter(|address| !nic.addresses.contains(address)) {
         // Without this setting, deleting a subnet's primary address also deletes its secondaries.
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/promote_secondaries"), "1")
             .failed_to("keep the other addresses")?;
@@ -184,26 +184,26 @@ fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), P
             ip(&format!("address delete {address} dev {name}"))?;
         }
     }
-    for gateway in old.gateways.iter().filter(|gateway| !card.gateways.contains(gateway)) {
+    for gateway in old.gateways.iter().filter(|gateway| !nic.gateways.contains(gateway)) {
         let _gone_with_its_address = ip(&format!("route delete default via {gateway} dev {name}"));
     }
     Ok(())
 }
 
 /// Adds a default route for each gateway that the card did not have before.
-fn add_default_routes(old: &Card, card: &Card) -> Result<(), Problem> {
-    let mut new = card.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
-    new.try_for_each(|gateway| set_default_route("replace", card, *gateway))
+fn add_default_routes(old: &LxcNic, nic: &LxcNic) -> Result<(), Problem> {
+    let mut new = nic.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
+    new.try_for_each(|gateway| set_default_route("replace", nic, *gateway))
 }
 
-fn add_address(card_name: &str, address: IpNet) -> Result<(), Problem> {
+fn add_address(nic_name: &str, address: IpNet) -> Result<(), Problem> {
     let more = if matches!(address, IpNet::V4(_)) { "broadcast +" } else { "nodad" };
     let refused = |problem| failed(format!("the server does not take the address {address}: {problem}"));
-    ip(&format!("address replace {address} {more} dev {card_name}")).map(drop).map_err(refused)
+    ip(&format!("address replace {address} {more} dev {nic_name}")).map(drop).map_err(refused)
 }
 
 /// `verb` is that of `ip route`.
-fn set_default_route(verb: &str, card: &Card, gateway: IpAddr) -> Result<(), Problem> {
-    let on_link = if card.addresses.iter().any(|own| own.contains(&gateway)) { "" } else { " onlink" };
-    ip(&format!("route {verb} default via {gateway} dev {}{on_link}", card.name)).map(drop)
+fn set_default_route(verb: &str, nic: &LxcNic, gateway: IpAddr) -> Result<(), Problem> {
+    let on_link = if nic.addresses.iter().any(|own| own.contains(&gateway)) { "" } else { " onlink" };
+    ip(&format!("route {verb} default via {gateway} dev {}{on_link}", nic.name)).map(drop)
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::engine::{Guest, ServerDir};
 
 /// The most that is read of a container's routes. With more, its losses are unknown.
@@ -38,7 +38,7 @@ struct Tables {
 impl Losses {
     /// What the container with this first process lacks. Each family of the `given` addresses has
     /// come with a default route.
-    pub(crate) fn of(init: u32, given: &[IpNet], names: &CardNames) -> Option<Self> {
+    pub(crate) fn of(init: u32, given: &[IpNet], names: &NicNames) -> Option<Self> {
         let read = |name| read_table(init, name);
         let has_v6 = given.iter().any(|own| own.addr().is_ipv6());
         let read_v6 = |name| if has_v6 { read(name) } else { Some(String::new()) };
@@ -51,13 +51,13 @@ impl Losses {
         Some(Self::in_tables(&tables, given, names))
     }
 
-    fn in_tables(tables: &Tables, given: &[IpNet], names: &CardNames) -> Self {
+    fn in_tables(tables: &Tables, given: &[IpNet], names: &NicNames) -> Self {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
         let has_v4 = given.iter().any(|own| own.addr().is_ipv4());
         // A guest that has switched IPv6 off has not even a link-local address on its cards.
-        let is_card =
+        let is_nic =
             |line: &str| line.split_whitespace().last().is_some_and(|name| names.number_of(name).is_some());
-        let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_card);
+        let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_nic);
         let wanted = Vec::from_iter(given.iter().map(IpNet::addr).filter(|own| own.is_ipv4() || wants_v6));
         Self {
             lacks_route_v4: has_v4 && !tables.route.lines().any(is_default_v4),
@@ -207,7 +207,7 @@ mod tests {
         Losses::in_tables(
             &tables,
             &["10.0.0.7/24", "2001:db8::7/64"].map(|own| own.parse().unwrap()),
-            &CardNames::default(),
+            &NicNames::default(),
         )
     }
 }

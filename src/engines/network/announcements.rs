@@ -13,8 +13,8 @@ use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture};
 
 use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_budget};
-use super::{cards, ip, netlink};
-use crate::card_names::CardNames;
+use super::{nics, ip, netlink};
+use crate::nic_names::NicNames;
 use crate::problem::{IoContext, failed};
 
 /// How many times a location is shown, since a single frame can be lost.
@@ -30,9 +30,9 @@ const BUFFER_BYTES: i32 = 4 << 10;
 
 /// Sets the MAC addresses of network cards, and broadcasts from each. With `ndisc_notify` the
 /// kernel also advertises each IPv6 address, even if the MAC address is unchanged.
-pub(crate) fn announce_macs(cards: &[(String, Mac)]) -> Result<(), Problem> {
+pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
     let mut senders = Vec::new();
-    for (name, mac) in cards {
+    for (name, mac) in nics {
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "0")
             .failed_to("turn off gratuitous ARP")?;
         let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
@@ -55,11 +55,11 @@ pub(crate) fn announce_macs(cards: &[(String, Mac)]) -> Result<(), Problem> {
 }
 
 /// Sends a gratuitous ARP request for each IPv4 address. All but the first wait for the budget.
-pub(crate) fn announce_addresses(names: &CardNames) -> Result<(), Problem> {
+pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
     let links = netlink::links().failed_to("list the server's interfaces")?;
     let addresses = netlink::addresses().failed_to("list the server's addresses")?;
     let mut frames = Vec::new();
-    for (name, sender) in cards(names)? {
+    for (name, sender) in nics(names)? {
         let number = links.iter().find(|link| link.name == name && link.is_up).map(|link| link.number);
         for prefix in addresses.iter().filter(|prefix| number.is_some() && prefix.link == number) {
             let IpAddr::V4(from) = prefix.net.addr() else { continue };
@@ -78,8 +78,8 @@ pub(crate) fn announce_addresses(names: &CardNames) -> Result<(), Problem> {
     Ok(())
 }
 
-fn open(card: &str) -> Result<Capture<Active>, pcap::Error> {
-    Capture::from_device(card)?.immediate_mode(true).snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()
+fn open(nic: &str) -> Result<Capture<Active>, pcap::Error> {
+    Capture::from_device(nic)?.immediate_mode(true).snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()
 }
 
 /// The frame with which QEMU announces a machine, too.

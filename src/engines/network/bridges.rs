@@ -88,11 +88,11 @@ pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
     super::nat::check(definition)?;
     super::filter::check(definition)?;
     with_bridge_names(definition.addresses())
-        .try_for_each(|(bridge, card)| HostNetwork::of(bridge, card)?.required_action(card).map(drop))
+        .try_for_each(|(bridge, nic)| HostNetwork::of(bridge, nic)?.required_action(nic).map(drop))
 }
 
 pub(crate) fn ensure_all<'a>(addresses: impl Iterator<Item = &'a NicConfig>) -> Result<(), Problem> {
-    with_bridge_names(addresses).try_for_each(|(bridge, card)| ensure_bridge(bridge, card))
+    with_bridge_names(addresses).try_for_each(|(bridge, nic)| ensure_bridge(bridge, nic))
 }
 
 fn with_bridge_names<'a>(
@@ -103,19 +103,19 @@ fn with_bridge_names<'a>(
 
 /// Makes sure that a card's bridge exists and is up. A bridge that Palisade made also gets the
 /// gateway's address.
-fn ensure_bridge(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
+fn ensure_bridge(bridge: &str, nic: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = held(&ONE_AT_A_TIME);
-    let network = HostNetwork::of(bridge, card)?;
-    match network.required_action(card)? {
+    let network = HostNetwork::of(bridge, nic)?;
+    match network.required_action(nic)? {
         BridgeAction::Nothing => Ok(()),
-        BridgeAction::Bridge => network.remove_old_gateways().and_then(|()| network.create_bridge(card)),
+        BridgeAction::Bridge => network.remove_old_gateways().and_then(|()| network.create_bridge(nic)),
         BridgeAction::Repair(own) => {
             if own.alias.is_empty() {
                 ip(&format!("link set dev {bridge} alias {MARK}"))?;
             }
             if !network.has_gateway(own) {
-                network.remove_old_gateways().and_then(|()| add_gateway_address(bridge, card))?;
+                network.remove_old_gateways().and_then(|()| add_gateway_address(bridge, nic))?;
             }
             if own.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
         }
@@ -147,9 +147,9 @@ impl<'a> HostNetwork<'a> {
         Ok(Self { bridge, range: range.trunc(), gateway, is_routed: false, links, addresses })
     }
 
-    fn of(bridge: &'a str, card: &NicConfig) -> Result<Self, Problem> {
-        let network = Self::read(bridge, gateway_address(card), card.gateway).failed_to("look for the bridge")?;
-        Ok(Self { is_routed: !card.address.contains(&card.gateway), ..network })
+    fn of(bridge: &'a str, nic: &NicConfig) -> Result<Self, Problem> {
+        let network = Self::read(bridge, gateway_address(nic), nic.gateway).failed_to("look for the bridge")?;
+        Ok(Self { is_routed: !nic.address.contains(&nic.gateway), ..network })
     }
 
     fn link_named(&self, name: &str) -> Option<&Link> {
@@ -241,12 +241,12 @@ impl<'a> HostNetwork<'a> {
         Ok(routes.iter().find_map(|route| describe("the route to", route)))
     }
 
-    fn required_action(&self, card: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
+    fn required_action(&self, nic: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
         let (bridge, range) = (quoted(self.bridge), self.range);
         let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
         let way = || self.describe_route_to_range().failed_to("read the host's routes");
         // A VLAN leads to a real network, so its bridge is always the administrator's.
-        let is_awaited = card.awaits_bridge || card.vlan.is_some();
+        let is_awaited = nic.awaits_bridge || nic.vlan.is_some();
         match self.link_named(self.bridge) {
             None if is_awaited => waits("which this host lacks; make it in the host's network setup"),
             None => match way()? {
@@ -262,7 +262,7 @@ impl<'a> HostNetwork<'a> {
             Some(link) if link.kind != "bridge" => {
                 Err(invalid(format!("the interface {bridge} is not a bridge; name one, such as br0")))
             }
-            Some(link) if card.vlan.is_some() && !link.filters_vlans => waits(&format!(
+            Some(link) if nic.vlan.is_some() && !link.filters_vlans => waits(&format!(
                 "which does not keep VLANs apart; run `ip link set {} type bridge vlan_filtering 1`",
                 self.bridge
             )),
@@ -294,7 +294,7 @@ impl<'a> HostNetwork<'a> {
         Ok(())
     }
 
-    fn create_bridge(&self, card: &NicConfig) -> Result<(), Problem> {
+    fn create_bridge(&self, nic: &NicConfig) -> Result<(), Problem> {
         // Without a fixed MAC address, a bridge changes its address as ports come and go.
         let mut address = [0; 6];
         getrandom::fill(&mut address)
@@ -305,7 +305,7 @@ impl<'a> HostNetwork<'a> {
             ip(&format!("link delete dev {DRAFT} type bridge"))?;
         }
         ip(&format!("link add name {DRAFT} address {} type bridge forward_delay 0", Mac(address)))?;
-        add_gateway_address(DRAFT, card)?;
+        add_gateway_address(DRAFT, nic)?;
         ip(&format!("link set dev {DRAFT} name {} alias {MARK} up", self.bridge)).map(drop)
     }
 }

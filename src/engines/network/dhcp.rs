@@ -34,10 +34,10 @@ const COMMON_SETTINGS: &str =
 /// The first IPv4 address of each card that is on a bridge of Palisade's own, or on one that it
 /// would make.
 fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
-    let first = |card: &NicConfig| {
-        definition.addresses().find(|own| own.number == card.number && own.gateway.is_ipv4())
+    let first = |nic: &NicConfig| {
+        definition.addresses().find(|own| own.number == nic.number && own.gateway.is_ipv4())
     };
-    let own = definition.cards().filter_map(first).filter(|own| !own.awaits_bridge && own.vlan.is_none());
+    let own = definition.nics().filter_map(first).filter(|own| !own.awaits_bridge && own.vlan.is_none());
     own.filter_map(|own| Some((own.bridge.as_deref()?, own))).filter(|(bridge, own)| {
         let view = bridges::inspect_bridge(bridge, own.address, own.gateway);
         view.is_ok_and(|view| {

@@ -55,9 +55,9 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
 
 /// The lines of LXC's configuration that run the script for each card with a bridge.
 pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
-    let bridged = definition.cards().enumerate().filter(|(_, card)| card.bridge.is_some());
+    let bridged = definition.nics().enumerate().filter(|(_, nic)| nic.bridge.is_some());
     bridged
-        .map(|(at, card)| format!("net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}", card.number))
+        .map(|(at, nic)| format!("net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}", nic.number))
         .collect()
 }
 
@@ -105,16 +105,16 @@ impl PortFiles<'_> {
     }
 
     /// Writes the settings, and the script of each card. Unchanged files are left alone.
-    pub(crate) fn save(self, settings: &Settings, cards: &[PortRules]) -> Result<(), Problem> {
+    pub(crate) fn save(self, settings: &Settings, nics: &[PortRules]) -> Result<(), Problem> {
         if !self.0.join(FOLDER).exists() {
             fs::create_dir(self.0.join(FOLDER)).failed_to("make the folder of the server's ports")?;
         }
         records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)?;
-        for rules in cards {
-            records::provide(&self.path(&format!("{}.sh", rules.card.number)), script(rules).as_bytes())?;
+        for rules in nics {
+            records::provide(&self.path(&format!("{}.sh", rules.nic.number)), script(rules).as_bytes())?;
         }
         for number in self.numbers("sh") {
-            if cards.iter().all(|rules| rules.card.number != number) {
+            if nics.iter().all(|rules| rules.nic.number != number) {
                 records::remove(&self.path(&format!("{number}.sh"))).failed_to("remove a card's script")?;
             }
         }
@@ -187,7 +187,7 @@ impl PortFiles<'_> {
 /// The commands that `port-up` runs for a card, with the port's name in `$port`.
 fn script(rules: &PortRules) -> String {
     let mut lines = Vec::new();
-    if let Some(vlan) = rules.card.vlan {
+    if let Some(vlan) = rules.nic.vlan {
         // A new port is a member of the bridge's default VLAN, whichever that is.
         lines.push("bridge vlan delete dev $port vid 1-4094".to_owned());
         lines.push(format!("bridge vlan add dev $port vid {vlan} pvid untagged"));

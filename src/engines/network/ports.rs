@@ -24,17 +24,17 @@ pub(super) const TUNNEL_GROUP: u32 = NetworkRouting::DEVICE_GROUP + 1;
 /// The name of the tap interface for a virtual machine's card; `place` is the card's index.
 pub(crate) fn tap_name(machine: &str, index: usize) -> String {
     // The first card hashes the bare name, to match machines that an earlier version started.
-    let card = if index == 0 { machine.to_owned() } else { format!("{machine}/{index}") };
-    let hash = ring::digest::digest(&ring::digest::SHA256, card.as_bytes());
+    let nic = if index == 0 { machine.to_owned() } else { format!("{machine}/{index}") };
+    let hash = ring::digest::digest(&ring::digest::SHA256, nic.as_bytes());
     format!("{}{:.*}", TAP_NAME_FORMAT.0, TAP_NAME_FORMAT.1, HEXLOWER.encode(hash.as_ref()))
 }
 
 /// Gives the container of this process another card, which is down and in no bridge.
-pub(crate) fn add_card(process: u32, name: &str, card: &NicConfig, mtu: u32) -> Result<(), Problem> {
+pub(crate) fn add_nic(process: u32, name: &str, nic: &NicConfig, mtu: u32) -> Result<(), Problem> {
     let mut random = [0; VETH_NAME_FORMAT.1 / 2];
     getrandom::fill(&mut random).map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
     let port = format!("{}{}", VETH_NAME_FORMAT.0, HEXLOWER.encode(&random));
-    let inside = format!("name {name} address {} mtu {mtu} netns {process}", card.mac);
+    let inside = format!("name {name} address {} mtu {mtu} netns {process}", nic.mac);
     ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
 }
 

@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// How long a machine's stand-in waits for the MAC addresses of its neighbours.
 const LINGER: Duration = Duration::from_millis(300);
 /// As `wake.sh` names it.
-pub(crate) const STAND_IN_CARD: &str = "wake";
+pub(crate) const STAND_IN_NIC: &str = "wake";
 const HOP_LIMIT: u8 = 64;
 const WINDOW: u16 = 1_024;
 
@@ -39,8 +39,8 @@ pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<()
 }
 
 /// Sends in the name of a machine.
-pub(crate) fn from_port(port: &str, card: (&NicConfig, Mac), packets: &[Packet]) -> Result<(), Problem> {
-    as_guest(port, card, || {
+pub(crate) fn from_port(port: &str, nic: (&NicConfig, Mac), packets: &[Packet]) -> Result<(), Problem> {
+    as_guest(port, nic, || {
         let sent = send(packets);
         thread::sleep(LINGER);
         sent
@@ -48,10 +48,10 @@ pub(crate) fn from_port(port: &str, card: (&NicConfig, Mac), packets: &[Packet])
 }
 
 /// Works in a network namespace that stands in for a guest, with its address and MAC address. Its
-/// interface is [`STAND_IN_CARD`].
+/// interface is [`STAND_IN_NIC`].
 pub(crate) fn as_guest<T: Send>(
     port: &str,
-    (card, mac): (&NicConfig, Mac),
+    (nic, mac): (&NicConfig, Mac),
     work: impl FnOnce() -> Result<T, Problem> + Send,
 ) -> Result<T, Problem> {
     let link = format!("wake{:08x}", getrandom::u32().map_err(failed)?);
@@ -66,7 +66,7 @@ pub(crate) fn as_guest<T: Send>(
             &link,
             port,
         ]);
-        command.args([card.gateway.to_string(), card.address.to_string(), mac.to_string()]);
+        command.args([nic.gateway.to_string(), nic.address.to_string(), mac.to_string()]);
         program::run(&mut command, &CallContext::default()).map(drop)
     };
     inside(&new_namespace()?.into(), || {

@@ -102,24 +102,24 @@ fn vendor_data(record: &Record) -> Value {
 }
 
 fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
-    let of_card = |card: &NicConfig| {
-        let is_own = |own: &&NicConfig| own.number == card.number;
+    let of_nic = |nic: &NicConfig| {
+        let is_own = |own: &&NicConfig| own.number == nic.number;
         let addresses = Vec::from_iter(definition.addresses().filter(is_own).map(|own| own.address));
         let mut settings = json!({
-            "match": { "macaddress": card.mac.to_string() },
-            "set-name": card.card_name(),
+            "match": { "macaddress": nic.mac.to_string() },
+            "set-name": nic.nic_name(),
             "addresses": addresses,
             "routes": Vec::from_iter(definition.default_routes().filter(is_own).map(default_route)),
             "nameservers": { "addresses": name_servers },
         });
         if let Some((settings, mtu)) =
-            settings.as_object_mut().zip(card.bridge.as_deref().and_then(tunnels::mtu_of))
+            settings.as_object_mut().zip(nic.bridge.as_deref().and_then(tunnels::mtu_of))
         {
             settings.insert("mtu".to_owned(), mtu.into());
         }
-        (card.card_name(), settings)
+        (nic.nic_name(), settings)
     };
-    json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.cards().map(of_card)) })
+    json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.nics().map(of_nic)) })
 }
 
 fn default_route(own: &NicConfig) -> Value {

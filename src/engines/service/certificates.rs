@@ -72,9 +72,9 @@ impl Service {
         let server_dir = match server {
             Some(server) => {
                 let settings = PortFiles(&self.server_dirs.of(server).folder).settings().filter(|_| is_running());
-                let cards = settings.ok_or_else(|| missing("the server does not run"))?.cards;
-                let addresses = cards.iter().flat_map(|card| &card.addresses).map(|own| own.addr().into());
-                (addresses.collect(), Vec::from_iter(cards.iter().map(|card| card.bridge.clone())))
+                let nics = settings.ok_or_else(|| missing("the server does not run"))?.nics;
+                let addresses = nics.iter().flat_map(|nic| &nic.addresses).map(|own| own.addr().into());
+                (addresses.collect(), Vec::from_iter(nics.iter().map(|nic| nic.bridge.clone())))
             }
             None => {
                 let own = challenges::own_addresses()?.into_iter().map(IpNet::from);

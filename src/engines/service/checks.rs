@@ -38,7 +38,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::CheckRequirements(needs) => check_definition(&needs.definition),
         EngineRequest::CheckHealth(health_checks) => validate_health_checks(health_checks),
         EngineRequest::Tolls(_, given, _) => check_definition(given),
-        EngineRequest::TestCall(_, card, order) => check_card(card).and(check_test_call(order)),
+        EngineRequest::TestCall(_, nic, order) => check_nic(nic).and(check_test_call(order)),
         EngineRequest::Wake(_, given, dead) => check_definition(given).and(check_wake(given, dead)),
         EngineRequest::Probe(probe) => check_probe(probe),
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
@@ -115,12 +115,12 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
             definition.memory_bytes
         )));
     }
-    definition.addresses().try_for_each(check_card)?;
+    definition.addresses().try_for_each(check_nic)?;
     check_name_servers(&definition.name_servers)?;
     check_time_zone(definition)?;
     definition.test_call.as_deref().map_or(Ok(()), check_test_call)?;
     ports::check_definition(definition)?;
-    check_cards(definition)
+    check_nics(definition)
 }
 
 fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
@@ -161,8 +161,8 @@ fn validate_health_checks(health_checks: &[HealthCheck]) -> Result<(), Problem> 
     }
     // A command is checked where it runs, so that a bad one costs no other server its reply.
     health_checks.iter().try_for_each(|health_check| match &health_check.probe {
-        HealthProbe::Sip { card, .. } => card.as_ref().map_or(Ok(()), check_card),
-        HealthProbe::Gateway(card) => check_card(card),
+        HealthProbe::Sip { nic, .. } => nic.as_ref().map_or(Ok(()), check_nic),
+        HealthProbe::Gateway(nic) => check_nic(nic),
         HealthProbe::Command(_) => Ok(()),
     })
 }
@@ -171,7 +171,7 @@ fn check_wake(definition: &RunConfig, connections: &[DeadConnection]) -> Result<
     if connections.len() > DeadConnection::MAX {
         return Err(invalid(format!("a host wakes at most {} connections at once", DeadConnection::MAX)));
     }
-    let is_own = |own: SocketAddr| definition.addresses().any(|card| card.address.addr() == own.ip());
+    let is_own = |own: SocketAddr| definition.addresses().any(|nic| nic.address.addr() == own.ip());
     match connections.iter().find(|connection| !is_own(connection.own)) {
         Some(foreign) => Err(invalid(format!("{} is no address of {}", foreign.own.ip(), definition.name))),
         None => Ok(()),
@@ -221,11 +221,11 @@ fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
     }
 }
 
-fn check_cards(definition: &RunConfig) -> Result<(), Problem> {
-    let (most_cards, most_addresses) = (ServerSpec::MAX_NICS, ServerSpec::MAX_ADDRESSES);
-    if most_cards < definition.cards().count() || most_addresses < definition.addresses().count() {
+fn check_nics(definition: &RunConfig) -> Result<(), Problem> {
+    let (most_nics, most_addresses) = (ServerSpec::MAX_NICS, ServerSpec::MAX_ADDRESSES);
+    if most_nics < definition.nics().count() || most_addresses < definition.addresses().count() {
         return Err(invalid(format!(
-            "a server has at most {most_cards} cards and {most_addresses} addresses"
+            "a server has at most {most_nics} cards and {most_addresses} addresses"
         )));
     }
     let follows = |(one, next): (&NicConfig, &NicConfig)| match one.number == next.number {
@@ -238,30 +238,30 @@ fn check_cards(definition: &RunConfig) -> Result<(), Problem> {
     Err(invalid("the cards must be in order, each with one MAC address and one bridge"))
 }
 
-fn check_card(card: &NicConfig) -> Result<(), Problem> {
-    if let Some(bridge) = card.bridge.as_ref().filter(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_."))
+fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
+    if let Some(bridge) = nic.bridge.as_ref().filter(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_."))
     {
         let bridge = quoted(bridge);
         return Err(invalid(format!(
             "{bridge} is not a bridge's name; use up to 15 letters and digits, such as br0"
         )));
     }
-    let (address, gateway) = (card.address.addr(), card.gateway);
+    let (address, gateway) = (nic.address.addr(), nic.gateway);
     let is_odd = address.is_unspecified() || address.is_loopback() || address.is_multicast();
-    if is_odd || card.address.prefix_len() == 0 {
-        return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", card.address)));
+    if is_odd || nic.address.prefix_len() == 0 {
+        return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", nic.address)));
     }
     // On a bridge that the host makes, only a routed address has its gateway outside.
-    let may_be_outside = card.awaits_bridge || card.address == address.into();
+    let may_be_outside = nic.awaits_bridge || nic.address == address.into();
     let is_usable =
         gateway.is_ipv4() == address.is_ipv4() && !gateway.is_unspecified() && !gateway.is_loopback();
-    if gateway == address || !is_usable || !(may_be_outside || card.address.contains(&gateway)) {
+    if gateway == address || !is_usable || !(may_be_outside || nic.address.contains(&gateway)) {
         return Err(invalid(format!(
             "the gateway '{gateway}' is not another address of {}",
-            card.address.trunc()
+            nic.address.trunc()
         )));
     }
-    check_mac(card.mac)
+    check_mac(nic.mac)
 }
 
 fn check_mac(mac: Mac) -> Result<(), Problem> {

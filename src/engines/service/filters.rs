@@ -15,7 +15,7 @@ use crate::engine::{Guest, ServerDir};
 use crate::network::filter::access::Access;
 use crate::network::filter::kernel::{self, Kernel};
 use crate::network::filter::reports::Noticed;
-use crate::network::filter::rules::{self, CardId, PortRules, Table};
+use crate::network::filter::rules::{self, NicId, PortRules, Table};
 use crate::network::filter::settings::Settings;
 use crate::network::filter::{self, PortFiles, visits};
 use crate::network::netlink;
@@ -57,7 +57,7 @@ impl Drop for Starting<'_> {
 struct FilteredServer {
     server_dir: ServerDir,
     settings: Settings,
-    cards: Vec<PortRules>,
+    nics: Vec<PortRules>,
 }
 
 impl Filters {
@@ -90,9 +90,9 @@ impl Filters {
         let new = old.following(definition);
         let links = netlink::links().failed_to("list the host's interfaces")?;
         // A port gets its VLAN when it is attached, which follows for every port without a bridge.
-        for card in &new.cards {
-            let has_moved = old.cards.iter().any(|old| old.number == card.number && old.vlan != card.vlan);
-            if let Some(port) = files.port(card.number, &links).filter(|_| has_moved) {
+        for nic in &new.nics {
+            let has_moved = old.nics.iter().any(|old| old.number == nic.number && old.vlan != nic.vlan);
+            if let Some(port) = files.port(nic.number, &links).filter(|_| has_moved) {
                 ports::unplug(port)?;
             }
         }
@@ -111,9 +111,9 @@ impl Filters {
 
     /// Lets a server that may call only at home send INVITEs to these URIs for a minute.
     pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
-        let cards = PortFiles(&server_dir.folder).settings().filter(|_| !uris.is_empty()).map(|own| own.cards);
-        cards.iter().flatten().try_for_each(|card| {
-            let script = rules::sparing(&self.table, &CardId::of(&server_dir.folder, card.number), uris);
+        let nics = PortFiles(&server_dir.folder).settings().filter(|_| !uris.is_empty()).map(|own| own.nics);
+        nics.iter().flatten().try_for_each(|nic| {
+            let script = rules::sparing(&self.table, &NicId::of(&server_dir.folder, nic.number), uris);
             program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)
         })
     }
@@ -193,7 +193,7 @@ impl Filters {
                 ended.push(server_dir);
                 continue;
             }
-            wanted.extend(settings.cards.iter().map(|card| CardId::of(&server_dir.folder, card.number)));
+            wanted.extend(settings.nics.iter().map(|nic| NicId::of(&server_dir.folder, nic.number)));
             // A full disk must not keep the rules from the kernel.
             let server = self.server(&state.isolation, &server_dir, settings);
             outcome = outcome.and(server.save());
@@ -228,11 +228,11 @@ impl Filters {
 
     fn server(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> FilteredServer {
         let access = Access::of(isolation, server_dir.server, &settings);
-        let cards = settings.cards.iter().map(|card| {
-            PortRules::new(&self.table, CardId::of(&server_dir.folder, card.number), card, &settings, &access)
+        let nics = settings.nics.iter().map(|nic| {
+            PortRules::new(&self.table, NicId::of(&server_dir.folder, nic.number), nic, &settings, &access)
         });
-        let cards = cards.collect();
-        FilteredServer { server_dir: server_dir.clone(), settings, cards }
+        let nics = nics.collect();
+        FilteredServer { server_dir: server_dir.clone(), settings, nics }
     }
 
     fn saved(
@@ -268,14 +268,14 @@ impl Filters {
         servers: &[FilteredServer],
         choose: fn(&PortRules) -> &PortRules,
     ) -> Result<(), Problem> {
-        if servers.iter().all(|server| server.cards.is_empty()) {
+        if servers.iter().all(|server| server.nics.is_empty()) {
             return Ok(());
         }
         let kernel = Kernel::read(&self.table)?;
         let mut wanted = Vec::new();
         for server in servers {
-            let port = |rules: &PortRules| server.files().port(rules.card.number, &kernel.links);
-            wanted.extend(server.cards.iter().filter_map(|rules| Some((choose(rules), port(rules)?))));
+            let port = |rules: &PortRules| server.files().port(rules.nic.number, &kernel.links);
+            wanted.extend(server.nics.iter().filter_map(|rules| Some((choose(rules), port(rules)?))));
         }
         kernel.provide(isolation, &wanted)
     }
@@ -287,6 +287,6 @@ impl FilteredServer {
     }
 
     fn save(&self) -> Result<(), Problem> {
-        self.files().save(&self.settings, &self.cards)
+        self.files().save(&self.settings, &self.nics)
     }
 }

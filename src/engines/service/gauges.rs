@@ -12,7 +12,7 @@ use log_format::ids::ServerId;
 use super::locks::LockKind;
 use super::runs::LiveRun;
 use super::{Service, guest, health};
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::engine::ServerDir;
 use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
 use crate::network::filter::PortFiles;
@@ -98,16 +98,16 @@ fn connection(
         *repairer = NetworkRepairer::default();
         return Some(Connection::PortUnplugged);
     }
-    let cards = PortFiles(&server_dir.folder).settings().map(|settings| settings.cards).unwrap_or_default();
-    if run.engine != EngineKind::Lxc || cards.is_empty() {
+    let nics = PortFiles(&server_dir.folder).settings().map(|settings| settings.nics).unwrap_or_default();
+    if run.engine != EngineKind::Lxc || nics.is_empty() {
         return Some(Connection::Connected);
     }
-    let given = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
-    let losses = Losses::of(run.id, &given, &CardNames::read(&server_dir.folder))?;
+    let given = Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));
+    let losses = Losses::of(run.id, &given, &NicNames::read(&server_dir.folder))?;
     // A guest may do without IPv6 beside its IPv4.
-    let is_whole = cards.iter().all(|card| {
-        let has_v4 = card.addresses.iter().any(|own| own.addr().is_ipv4());
-        let mut needed = card.addresses.iter().filter(|own| own.addr().is_ipv4() == has_v4);
+    let is_whole = nics.iter().all(|nic| {
+        let has_v4 = nic.addresses.iter().any(|own| own.addr().is_ipv4());
+        let mut needed = nic.addresses.iter().filter(|own| own.addr().is_ipv4() == has_v4);
         needed.all(|own| !losses.addresses.contains(&own.addr()))
     });
     // A request that changes the server's addresses holds this lock.

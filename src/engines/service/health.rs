@@ -29,7 +29,7 @@ pub(super) fn record_bridges(server_dir: &ServerDir, definition: Option<&RunConf
 }
 
 fn bridges_of(definition: &RunConfig) -> Vec<String> {
-    definition.cards().filter_map(|card| card.bridge.clone()).collect()
+    definition.nics().filter_map(|nic| nic.bridge.clone()).collect()
 }
 
 /// Removes an empty bridge file, since a killed service may have started the server without
@@ -174,7 +174,7 @@ impl Service {
 /// A reboot brings back the MAC address of the start, which the filter may no longer pass.
 fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem> {
     let (state, settings) = (guest.state(), PortFiles(&server_dir.folder).settings());
-    match settings.and_then(|settings| Some(settings.cards.first()?.mac)) {
+    match settings.and_then(|settings| Some(settings.nics.first()?.mac)) {
         Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => guest.set_mac(given),
         Some(_) | None => Ok(()),
     }
@@ -191,14 +191,14 @@ fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) ->
     let (noted, found) = (recorded_bridges(server_dir), guest.ports(&before)?);
     let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
     let files = PortFiles(&server_dir.folder);
-    let cards = files.settings().map(|settings| settings.cards).unwrap_or_default();
-    if found.len() != wanted.len() || cards.len() < found.len() {
+    let nics = files.settings().map(|settings| settings.nics).unwrap_or_default();
+    if found.len() != wanted.len() || nics.len() < found.len() {
         return Err(failed("the server has lost its network interface; stop it and start it again"));
     }
-    for ((port, bridge), card) in found.into_iter().zip(&wanted).zip(cards) {
+    for ((port, bridge), nic) in found.into_iter().zip(&wanted).zip(nics) {
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
             bridges::ensure_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
-            files.attach(card.number, &links()?, port, bridge)?;
+            files.attach(nic.number, &links()?, port, bridge)?;
             tracing::info!("vps" = %server_dir.server, %bridge, "plugged a server in again");
         }
     }

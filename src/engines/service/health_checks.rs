@@ -23,7 +23,7 @@ pub(super) use self::links::PrivateLinks;
 pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
 use super::{Service, guest, spawn_background};
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::engine::{Guest, ServerDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
@@ -58,7 +58,7 @@ impl Service {
         let (deadline, runs) = (Instant::now() + REQUEST_TIMEOUT, self.runs.live());
         let mut replies = Vec::from_iter(health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)));
         let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
-        let mut cards = BTreeMap::new();
+        let mut nics = BTreeMap::new();
         for (number, HealthCheck { server, probe }) in health_checks.into_iter().enumerate() {
             let Some(run) = runs.get(&server) else { continue };
             let slot = (number, sender.clone());
@@ -66,17 +66,17 @@ impl Service {
                 (_, HealthProbe::Sip { port: 0, .. }) => {}
                 // No question passes the port of a machine that the kernel has unplugged.
                 (EngineKind::Qemu, _) if self.require_lease(server).is_err() => {}
-                (_, HealthProbe::Sip { card: Some(card), port }) if card.bridge.is_some() => {
-                    cards.insert(number, card.clone());
-                    let target = self.target_or_ask_later((server, run), (card, port), slot);
+                (_, HealthProbe::Sip { nic: Some(nic), port }) if nic.bridge.is_some() => {
+                    nics.insert(number, nic.clone());
+                    let target = self.target_or_ask_later((server, run), (nic, port), slot);
                     by_sip.extend(target.map(|target| (number, target)));
                 }
-                (EngineKind::Lxc, HealthProbe::Sip { card, port }) => {
-                    by_sip.push((number, target_without_port(&run.pidfd, card.as_ref(), port)));
+                (EngineKind::Lxc, HealthProbe::Sip { nic, port }) => {
+                    by_sip.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
                 }
                 (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command((server, run), line, slot),
-                (EngineKind::Lxc, HealthProbe::Gateway(card)) => self.ask_gateway(server, run, card, slot),
-                (EngineKind::Qemu, HealthProbe::Gateway(card)) => self.ask_gateway_of_machine(server, card, slot),
+                (EngineKind::Lxc, HealthProbe::Gateway(nic)) => self.ask_gateway(server, run, nic, slot),
+                (EngineKind::Qemu, HealthProbe::Gateway(nic)) => self.ask_gateway_of_machine(server, nic, slot),
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
@@ -91,12 +91,12 @@ impl Service {
                 }
             }
         }
-        for (number, card) in cards {
+        for (number, nic) in nics {
             if let Some((server, reply @ HealthCheckResult::Nearby)) = replies.get_mut(number)
                 && let Some(run) = runs.get(server).filter(|run| run.engine == EngineKind::Lxc)
             {
                 self.forget_link_if_outdated(*server);
-                if misses_gateway(&run.pidfd, &card) {
+                if misses_gateway(&run.pidfd, &nic) {
                     *reply = HealthCheckResult::WithoutGateway;
                     self.private_links.note_missing_gateway(*server);
                 }
@@ -110,22 +110,22 @@ impl Service {
     fn target_or_ask_later(
         self: &Arc<Self>,
         (server, run): (ServerId, &LiveRun),
-        (card, port): (NicConfig, u16),
+        (nic, port): (NicConfig, u16),
         (number, replies): (usize, Replies),
     ) -> Option<Target> {
-        let link = self.private_links.of(server, run.engine, run.id, &card);
+        let link = self.private_links.of(server, run.engine, run.id, &nic);
         if link.is_settled() {
-            return link.target(&run.pidfd, &card, port);
+            return link.target(&run.pidfd, &nic, port);
         }
         let process = Arc::clone(&run.pidfd);
         let _stays_unknown = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             thread::scope(|scope| {
                 let _is_asked_from_nearby =
-                    thread::Builder::new().spawn_scoped(scope, || link.open(&server_dir, &card));
+                    thread::Builder::new().spawn_scoped(scope, || link.open(&server_dir, &nic));
                 wait_for(LINK_TIMEOUT, || link.is_settled());
                 let targets =
-                    Vec::from_iter(link.target(&process, &card, port).map(|target| (number, target)));
+                    Vec::from_iter(link.target(&process, &nic, port).map(|target| (number, target)));
                 ask_by_sip(targets, &replies);
                 drop(replies);
             });
@@ -137,13 +137,13 @@ impl Service {
         self: &Arc<Self>,
         server: ServerId,
         run: &LiveRun,
-        card: NicConfig,
+        nic: NicConfig,
         (number, replies): (usize, Replies),
     ) {
-        let route = route_inside(&run.pidfd, Some(&card));
+        let route = route_inside(&run.pidfd, Some(&nic));
         let _stays_unknown = spawn_background(self, move |service| {
-            let name = CardNames::read(&service.server_dirs.of(server).folder).name_of(card.number);
-            let reply = route.enter(|| resolve_gateway(&card, &name)).unwrap_or(HealthCheckResult::Unknown);
+            let name = NicNames::read(&service.server_dirs.of(server).folder).name_of(nic.number);
+            let reply = route.enter(|| resolve_gateway(&nic, &name)).unwrap_or(HealthCheckResult::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
     }
@@ -152,16 +152,16 @@ impl Service {
     fn ask_gateway_of_machine(
         self: &Arc<Self>,
         server: ServerId,
-        card: NicConfig,
+        nic: NicConfig,
         (number, replies): (usize, Replies),
     ) {
         let _stays_unknown = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             // A machine gets a new MAC address only at its next start.
-            let mac = guest(&server_dir).and_then(|guest| guest.state().mac).unwrap_or(card.mac);
+            let mac = guest(&server_dir).and_then(|guest| guest.state().mac).unwrap_or(nic.mac);
             let port = ports::tap_name(&server_dir.name, 0);
             let reply =
-                wake::as_guest(&port, (&card, mac), || Ok(resolve_gateway(&card, wake::STAND_IN_CARD)));
+                wake::as_guest(&port, (&nic, mac), || Ok(resolve_gateway(&nic, wake::STAND_IN_NIC)));
             let _too_late = replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
         });
     }
@@ -176,18 +176,18 @@ impl Service {
         let Some(main) = guest.main_process() else { return Ok(HealthCheckResult::Unknown) };
         let process = Arc::new(main.pidfd);
         let target = match (main.engine, probe) {
-            (_, HealthProbe::Sip { card: Some(card), port }) => {
-                match self.route_to(server_dir.server, card) {
+            (_, HealthProbe::Sip { nic: Some(nic), port }) => {
+                match self.route_to(server_dir.server, nic) {
                     // It has begun to reboot, or has ended.
                     Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
                     Err(problem) => return Err(problem),
                     Ok(_) => self
                         .private_links
-                        .of(server_dir.server, main.engine, main.identity.0, card)
-                        .target(&process, card, *port),
+                        .of(server_dir.server, main.engine, main.identity.0, nic)
+                        .target(&process, nic, *port),
                 }
             }
-            (EngineKind::Lxc, HealthProbe::Sip { card: None, port }) => {
+            (EngineKind::Lxc, HealthProbe::Sip { nic: None, port }) => {
                 Some(target_without_port(&process, None, *port))
             }
             (EngineKind::Lxc, HealthProbe::Command(line)) => {
@@ -245,29 +245,29 @@ fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
 }
 
 /// A container that is on no network has only the way inside.
-fn target_without_port(process: &Arc<OwnedFd>, card: Option<&NicConfig>, port: u16) -> Target {
+fn target_without_port(process: &Arc<OwnedFd>, nic: Option<&NicConfig>, port: u16) -> Target {
     Target {
-        outside: Some(Leg { route: route_inside(process, card), from_port: 0, to_port: port }),
+        outside: Some(Leg { route: route_inside(process, nic), from_port: 0, to_port: port }),
         nearby: None,
     }
 }
 
 /// The way from a container to its own address, which passes neither its routes nor its port.
-pub(super) fn route_inside(process: &Arc<OwnedFd>, card: Option<&NicConfig>) -> SipRoute {
-    let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
+pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> SipRoute {
+    let address = nic.map_or(Ipv4Addr::LOCALHOST.into(), |nic| nic.address.addr());
     SipRoute { network: Arc::clone(process), from: address, to: address }
 }
 
 /// Whether a container has asked for the MAC address of a card's gateway, and has had no answer.
-pub(super) fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
-    let unanswered = route_inside(process, Some(card)).enter(netlink::unanswered_neighbours);
-    unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&card.gateway)))
+pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
+    let unanswered = route_inside(process, Some(nic)).enter(netlink::unanswered_neighbours);
+    unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&nic.gateway)))
 }
 
 /// Whether the calling thread's namespace knows the MAC address of a card's gateway, or learns it.
-fn resolve_gateway(card: &NicConfig, interface: &str) -> HealthCheckResult {
-    let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(own, _)| *own == card.gateway));
-    let resolve = format!("neighbour replace {} dev {interface} nud none use", card.gateway);
+fn resolve_gateway(nic: &NicConfig, interface: &str) -> HealthCheckResult {
+    let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(own, _)| *own == nic.gateway));
+    let resolve = format!("neighbour replace {} dev {interface} nud none use", nic.gateway);
     if !is_known() && network::ip(&resolve).is_err() {
         return HealthCheckResult::Unknown;
     }

@@ -63,7 +63,7 @@ impl Service {
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(self.check_health(health_checks))),
             EngineRequest::Wake(server, definition, dead) => self.wake(server, &definition, &dead).map(done),
             EngineRequest::Tolls(server, given, orders) => self.end_tolls(server, &given, &orders).map(done),
-            EngineRequest::TestCall(server, card, order) => self.test_call(server, &card, order).map(called),
+            EngineRequest::TestCall(server, nic, order) => self.test_call(server, &nic, order).map(called),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
@@ -378,7 +378,7 @@ impl Service {
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Running {
-        if definition.card.is_some() {
+        if definition.nic.is_some() {
             self.announcer.begin(server_dir.server, guest);
         }
         health::running_state(server_dir, guest)

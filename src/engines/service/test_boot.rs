@@ -9,7 +9,7 @@ use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, HealthCheckSettin
 
 use super::locks::LockKind;
 use super::{Service, engine, guest};
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
 use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
@@ -89,8 +89,8 @@ impl Service {
     ) -> Result<HealthCheckResult, Problem> {
         let start = Instant::now();
         let check = definition.test_health_check.clone().unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
-        let can_be_asked = definition.engine == EngineKind::Lxc || definition.card.is_some();
-        let ask = HealthProbe::of(check, definition.card.clone()).filter(|_| can_be_asked);
+        let can_be_asked = definition.engine == EngineKind::Lxc || definition.nic.is_some();
+        let ask = HealthProbe::of(check, definition.nic.clone()).filter(|_| can_be_asked);
         let boot_limit = engine(definition.engine).boot_limit();
         let mut deadline = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut repairer = NetworkRepairer::default();
@@ -123,7 +123,7 @@ impl Service {
             {
                 next_poll = waited + NetworkRepairer::POLL_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|own| own.address));
-                let names = CardNames::read(&server_dir.folder);
+                let names = NicNames::read(&server_dir.folder);
                 if repairer.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
                     network_losses::restore(server_dir, guest);
                     // Only now can it answer from outside.

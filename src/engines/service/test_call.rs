@@ -33,11 +33,11 @@ impl Service {
     pub(super) fn test_call(
         &self,
         server: ServerId,
-        card: &NicConfig,
+        nic: &NicConfig,
         order: TestCallOrder,
     ) -> Result<TestCall, Problem> {
         let account = order.account.map_or_else(|| self.account_of_template(server), Ok)?;
-        let route = self.route_to(server, card).map_err(|problem| failed(problem.detail))?;
+        let route = self.route_to(server, nic).map_err(|problem| failed(problem.detail))?;
         {
             let mut running = held(&self.test_calls.0);
             if MAX_CALLS <= running.len() || !running.insert(server) {
@@ -45,12 +45,12 @@ impl Service {
             }
         }
         let call_by = |route: &SipRoute| call_echo(route, order.port, &account);
-        let made = match self.route_without_gateway(server, card) {
+        let made = match self.route_without_gateway(server, nic) {
             Some(inside) => call_by(&inside),
             None => call_by(&route).and_then(|first| {
                 // The guest may have looked for its gateway only now.
                 let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
-                let inside = self.route_without_gateway(server, card).filter(|_| is_unanswered);
+                let inside = self.route_without_gateway(server, nic).filter(|_| is_unanswered);
                 inside.as_ref().map_or(Ok(first), call_by)
             }),
         };
@@ -60,11 +60,11 @@ impl Service {
 
     /// The way from a container to its own address, if it asks for its gateway in vain. It can then
     /// answer nothing outside its subnet, which is right where all phones are inside.
-    fn route_without_gateway(&self, server: ServerId, card: &NicConfig) -> Option<SipRoute> {
+    fn route_without_gateway(&self, server: ServerId, nic: &NicConfig) -> Option<SipRoute> {
         let main =
             guest(&self.server_dirs.of(server))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
         let process = Arc::new(main.pidfd);
-        misses_gateway(&process, card).then(|| route_inside(&process, Some(card)))
+        misses_gateway(&process, nic).then(|| route_inside(&process, Some(nic)))
     }
 
     /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
@@ -75,14 +75,14 @@ impl Service {
         order: &TestCallOrder,
         context: &CallContext,
     ) -> Option<TestCall> {
-        let card = definition.card.as_ref()?;
-        let first = self.test_call(server, card, order.clone()).ok()?;
+        let nic = definition.nic.as_ref()?;
+        let first = self.test_call(server, nic, order.clone()).ok()?;
         if first.works() {
             return Some(first);
         }
         thread::sleep(BOOT_PAUSE);
         context.check().ok()?;
-        self.test_call(server, card, order.clone()).ok()
+        self.test_call(server, nic, order.clone()).ok()
     }
 
     /// The guest has written the password. It only goes into a digest, and back to that guest.

@@ -34,7 +34,7 @@ impl Service {
         let mut outcome =
             notify_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
         let is_own =
-            |own: &&EndingRequest| definition.addresses().any(|card| card.address.addr() == own.own.ip());
+            |own: &&EndingRequest| definition.addresses().any(|nic| nic.address.addr() == own.own.ip());
         let inward =
             for_server.iter().filter(is_own).filter_map(|own| wake::datagram(own.peer, own.own, &own.text));
         let inward = Vec::from_iter(inward);
@@ -68,9 +68,9 @@ fn notify_carriers(
     for address in definition.addresses() {
         let own = requests.iter().filter(|request| request.own.ip() == address.address.addr());
         let packets = Vec::from_iter(own.filter_map(|own| wake::datagram(own.own, own.peer, &own.text)));
-        let card = settings.cards.iter().find(|card| card.number == address.number && !packets.is_empty());
-        if let Some((card, port)) = card.zip(files.port(address.number, &links)) {
-            wake::from_port(&port.name, (address, card.mac), &packets)?;
+        let nic = settings.nics.iter().find(|nic| nic.number == address.number && !packets.is_empty());
+        if let Some((nic, port)) = nic.zip(files.port(address.number, &links)) {
+            wake::from_port(&port.name, (address, nic.mac), &packets)?;
         }
     }
     Ok(())

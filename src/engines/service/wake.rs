@@ -29,10 +29,10 @@ impl Service {
             let its = Vec::from_iter(
                 connections.iter().filter(|it| it.own.ip() == own.address.addr()).filter_map(wake::bare_ack),
             );
-            let card = definition.cards().position(|card| card.number == own.number).unwrap_or(0);
+            let nic = definition.nics().position(|nic| nic.number == own.number).unwrap_or(0);
             if !its.is_empty() {
-                let mac = first_mac.filter(|_| card == 0).unwrap_or(own.mac);
-                wake::from_port(&ports::tap_name(&server_dir.name, card), (own, mac), &its)?;
+                let mac = first_mac.filter(|_| nic == 0).unwrap_or(own.mac);
+                wake::from_port(&ports::tap_name(&server_dir.name, nic), (own, mac), &its)?;
             }
         }
         Ok(())

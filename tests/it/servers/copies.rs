@@ -39,12 +39,12 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     );
     lab.run("network add SIX fd78::/64");
     assert_eq!(lab.run("server address add pbx1 --network SIX"), "pbx1 has fd78::2 on eth1\n");
-    let reaches_second_card = |place| {
+    let reaches_second_nic = |place| {
         let mut ping = lab.cluster.network.run_in(place, "/usr/bin/env");
         ping.args(["busybox", "ping", "-c", "1", "-W", "1", "fd78::2"]);
         wait_until("the second card answers", || ping.output().unwrap().status.success());
     };
-    reaches_second_card(Host1);
+    reaches_second_nic(Host1);
     lab.refused(
         "replication add offsite --to host2 --every 1h --at 23:15",
         2,
@@ -74,7 +74,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     lab.register_at(ADDRESS);
     assert_eq!((mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]), ("three".to_owned(), &mac));
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
-    reaches_second_card(Host2);
+    reaches_second_nic(Host2);
     assert_eq!(lab.server("pbx1")["cpus"], 1.5);
     wait_until("the attacker stays out", || lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into()));
     lab.settle();

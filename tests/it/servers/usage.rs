@@ -41,11 +41,11 @@ fn read_kernel(process: &Path) -> Option<([f64; 3], f64)> {
     let read = |controller, file| fs::read_to_string(cgroup(process, controller)?.join(file)).ok();
     let micros: f64 = read("", "cpu.stat")?.split_whitespace().nth(1)?.parse().ok()?;
     let memory = read("memory", "memory.usage_in_bytes").or_else(|| read("", "memory.current"))?;
-    let cards = fs::read_to_string(process.join("net/dev")).ok()?;
-    let card = Vec::from_iter(
-        cards.split_once("eth0:")?.1.split_whitespace().map_while(|word| word.parse::<f64>().ok()),
+    let nics = fs::read_to_string(process.join("net/dev")).ok()?;
+    let nic = Vec::from_iter(
+        nics.split_once("eth0:")?.1.split_whitespace().map_while(|word| word.parse::<f64>().ok()),
     );
-    Some(([micros / 1e6, *card.first()?, *card.get(8)?], memory.trim().parse().ok()?))
+    Some(([micros / 1e6, *nic.first()?, *nic.get(8)?], memory.trim().parse().ok()?))
 }
 
 /// The first process of the server's container.

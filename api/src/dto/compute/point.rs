@@ -12,7 +12,7 @@ impl ComputeView<'_> {
     /// a repository does not know which server was restored from which, but a restore keeps the
     /// name, the customer and the MAC address.
     fn original_server_id(self, point: &event::RecoveryPoint) -> ServerId {
-        let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|card| card.mac);
+        let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|nic| nic.mac);
         let is_same = |other: &&event::RecoveryPoint| {
             mac(other) == mac(point)
                 && (&other.profile.name, &other.profile.customer)

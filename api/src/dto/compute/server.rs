@@ -104,8 +104,8 @@ impl ComputeView<'_> {
             grace_seconds: profile.grace_seconds,
             network: primary.map(|own| own.network.clone()),
             address: primary.map(|own| own.address.to_string()),
-            mac: profile.nics.first().map(|card| card.mac.to_string()),
-            nics: profile.nics.iter().map(|card| self.nic(card)).collect(),
+            mac: profile.nics.first().map(|nic| nic.mac.to_string()),
+            nics: profile.nics.iter().map(|nic| self.nic(nic)).collect(),
             running_mac: running_mac(server).map(|mac| mac.to_string()),
             last_stop: server.last_stop.map(server_stop),
             rules: own_rules(profile),
@@ -142,17 +142,17 @@ impl ComputeView<'_> {
         service
     }
 
-    fn nic(self, card: &event::Nic) -> ServerNic {
-        let network = card.addresses.first().and_then(|own| self.compute.network(&own.network));
+    fn nic(self, nic: &event::Nic) -> ServerNic {
+        let network = nic.addresses.first().and_then(|own| self.compute.network(&own.network));
         let shown = |own: &event::NicAddress| ServerAddress {
             network: own.network.clone(),
             address: own.address.to_string(),
         };
         ServerNic {
-            name: card.name(),
-            mac: card.mac.to_string(),
+            name: nic.name(),
+            mac: nic.mac.to_string(),
             bridge: network.map(|network| network.bridge.clone()),
-            addresses: card.addresses.iter().map(shown).collect(),
+            addresses: nic.addresses.iter().map(shown).collect(),
         }
     }
 

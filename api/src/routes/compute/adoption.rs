@@ -17,7 +17,7 @@ use projections::plan::manifests::Manifests;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::archives::{card_for, dropped};
+use super::archives::{nic_for, dropped};
 use super::server_access::api_error;
 use super::{is_name, named_or_local_host, require_all_customers, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
@@ -211,9 +211,9 @@ impl<'a> AdoptionCandidate<'a> {
     }
 
     fn shown(self) -> dto::Holding {
-        let (spec, cards) = (self.spec(), self.manifest().into_iter().flat_map(|manifest| &manifest.cards));
+        let (spec, nics) = (self.spec(), self.manifest().into_iter().flat_map(|manifest| &manifest.nics));
         let mut networks =
-            Vec::from_iter(cards.flat_map(|card| &card.addresses).map(|own| self.network(own)));
+            Vec::from_iter(nics.flat_map(|nic| &nic.addresses).map(|own| self.network(own)));
         networks.dedup();
         dto::Holding {
             id: self.held.server.to_string(),
@@ -262,9 +262,9 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
     // The server comes first: its labelled snapshots would become backups without it.
     if is_new_server {
-        let card =
-            card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
-        let new = IncomingServer { spec: spec.clone(), name: None, customer: None, card, is_on: start };
+        let nic =
+            nic_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
+        let new = IncomingServer { spec: spec.clone(), name: None, customer: None, nic, is_on: start };
         let command = match keep_settings {
             true => RemoteCommand::KeepSettings(Trusted::Adopt(
                 place.clone(),

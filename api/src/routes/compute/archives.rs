@@ -123,8 +123,8 @@ struct ImportQuery {
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
-pub(super) fn card_for(
-    had_card: bool,
+pub(super) fn nic_for(
+    had_nic: bool,
     wanted: NicRequest,
     isolated: bool,
 ) -> Result<Option<NicRequest>, ApiError> {
@@ -132,7 +132,7 @@ pub(super) fn card_for(
     if isolated && is_chosen {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
-    Ok((is_chosen || (had_card && !isolated)).then_some(wanted))
+    Ok((is_chosen || (had_nic && !isolated)).then_some(wanted))
 }
 
 /// A client that leaves ends its handler, and the task that it has started must still be cancelled.
@@ -158,7 +158,7 @@ async fn try_import(mut call: Call) -> Result<Response, ApiError> {
     let query: ImportQuery = call.query()?;
     let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
     let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
-    let new = incoming_server(&query, None, card_for(true, wanted, query.isolated)?)?;
+    let new = incoming_server(&query, None, nic_for(true, wanted, query.isolated)?)?;
     let import = NewImport { new, host, pool: query.pool, original: None, with_trunks: query.with_trunks };
     let command = ComputeCommand::Remote(RemoteCommand::TryImport(Box::new(import)));
     call.hide_body()?;
@@ -172,8 +172,8 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
     let slot = call.stream_slot()?;
     let (manifest, first_bytes) = read_head(parts).await?;
-    let card = card_for(manifest.as_ref().is_none_or(|own| !own.cards.is_empty()), wanted, query.isolated)?;
-    let new = incoming_server(&query, manifest.as_ref(), card.clone())?;
+    let nic = nic_for(manifest.as_ref().is_none_or(|own| !own.nics.is_empty()), wanted, query.isolated)?;
+    let new = incoming_server(&query, manifest.as_ref(), nic.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
     let (app, write, given) = (call.app.clone(), call.write()?, new.spec.clone());
@@ -197,7 +197,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     match fill_volume(call, job, manifest.is_some(), parts).await {
         Ok(_) if manifest.is_some() => Ok(started),
         Ok(arrival) => {
-            let choices = Choices { card, has_memory: query.memory_bytes.is_some() };
+            let choices = Choices { nic, has_memory: query.memory_bytes.is_some() };
             Ok(passes::settle((&app, write), started, &arrival, choices).await)
         }
         Err(error) => {
@@ -214,7 +214,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
 fn incoming_server(
     query: &ImportQuery,
     manifest: Option<&Manifest>,
-    card: Option<NicRequest>,
+    nic: Option<NicRequest>,
 ) -> Result<IncomingServer, ApiError> {
     let advice = "this is no export, so it needs a name for its server, as in --as pbx1";
     let mut spec = match (manifest, &query.name) {
@@ -231,7 +231,7 @@ fn incoming_server(
         spec,
         name: query.name.clone(),
         customer: query.customer.as_deref().map(plain_name),
-        card: card.filter(|card| manifest.is_some() || card.address.is_some()),
+        nic: nic.filter(|nic| manifest.is_some() || nic.address.is_some()),
         is_on: manifest.is_some() && query.start.unwrap_or(true),
     })
 }

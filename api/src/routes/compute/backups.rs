@@ -185,14 +185,14 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     if isolated && (network.is_some() || address.is_some()) {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
-    let card = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
+    let nic = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
     let (app, customer) = (call.app.clone(), customer.as_deref().map(plain_name));
     let given =
         app.ports.reads.views().compute.points().find(|own| own.id == point).map(|own| own.profile.clone());
-    let command = match (keep_settings, NewRestore { point, name, card, with_trunks, customer }) {
+    let command = match (keep_settings, NewRestore { point, name, nic, with_trunks, customer }) {
         (true, new) => ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
-        (false, NewRestore { customer: None, name, card, .. }) => {
-            ComputeCommand::Restore { point, name, card, with_trunks }
+        (false, NewRestore { customer: None, name, nic, .. }) => {
+            ComputeCommand::Restore { point, name, nic, with_trunks }
         }
         (false, new) => ComputeCommand::Remote(RemoteCommand::RestoreInto(new)),
     };

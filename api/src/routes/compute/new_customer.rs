@@ -187,7 +187,7 @@ async fn server_command(
         host: host.as_deref().map(|typed| find_host(&steps.app, "host", typed)).transpose()?,
         memory_bytes,
         password,
-        card: NicRequest { network, ..NicRequest::default() },
+        nic: NicRequest { network, ..NicRequest::default() },
         ..NewServer::named(&name.unwrap_or_else(|| name_with(&steps.customer, "pbx")), source)
     };
     let sealed = seal_setup(call, &setup).await?;

@@ -188,7 +188,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
         memory_bytes: form.memory_bytes,
         grace_seconds: form.grace_seconds,
         may_emulate: form.allow_emulation,
-        card: parse_nic_request(form.network, form.address.as_deref(), form.mac.as_deref())?,
+        nic: parse_nic_request(form.network, form.address.as_deref(), form.mac.as_deref())?,
         is_on: form.start.unwrap_or(true),
         ..NewServer::named(&form.name, source)
     };
@@ -341,10 +341,10 @@ async fn clone_server(mut call: Call) -> Result<Response, ApiError> {
     let original = call.server().await?;
     let PostServerClone { name, network, address, mac, replicate, exclude_from_backup, start, with_trunks } =
         call.json().await?;
-    let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
+    let nic = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
     let clone =
-        NewClone { original, name, card, replicate, exclusion, is_on: start.unwrap_or(true), with_trunks };
+        NewClone { original, name, nic, replicate, exclusion, is_on: start.unwrap_or(true), with_trunks };
     call.submit_task(ComputeCommand::Clone(clone)).await
 }
 

@@ -144,7 +144,7 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> boo
         || shown.finds_customer(search, &profile.customer)
         || search.finds(&shown.host_name(place.host))
         || profile.addresses().any(|own| search.finds(&own.network) || search.finds(&own.address.to_string()))
-        || profile.nics.iter().any(|card| search.finds(&card.mac.to_string()))
+        || profile.nics.iter().any(|nic| search.finds(&nic.mac.to_string()))
 }
 
 /// The servers that the caller's open alerts of a kind name.

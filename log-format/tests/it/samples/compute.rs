@@ -102,7 +102,7 @@ fn wide_specs() -> Vec<Event> {
     let second = Nic { number: 1, mac: Mac([2, 0xab, 0xcd, 0, 0, 2]), addresses };
     let wide = ServerSpec { nics: [plain.nics.clone(), vec![second]].concat(), ..plain.clone() };
     let (purpose, profile) = (SnapshotPurpose::Diverged, wide.clone());
-    let with_cards = [
+    let with_nics = [
         ServerChanged { server: SERVER, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
         RecoveryPointKept { point: RecoveryPoint { server: SERVER, id: POINT, place: place(2), purpose, taken_at: AT, profile } }
             .into(),
@@ -112,7 +112,7 @@ fn wide_specs() -> Vec<Event> {
         let profile = ServerSpec { options: vec![option], ..plain.clone() };
         ServerAdded { server: SERVER, profile, place: place(1), is_on: true }.into()
     };
-    with_cards.into_iter().chain([ServerOption::Cpus(Cpus(150))].map(with_option)).collect()
+    with_nics.into_iter().chain([ServerOption::Cpus(Cpus(150))].map(with_option)).collect()
 }
 
 /// A step of level 5 in an event of level 4.

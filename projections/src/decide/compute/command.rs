@@ -82,7 +82,7 @@ pub struct NewServer {
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
     /// The server's first network card and address.
-    pub card: NicRequest,
+    pub nic: NicRequest,
     /// Whether the server is started once it has been created.
     pub is_on: bool,
 }
@@ -101,7 +101,7 @@ impl NewServer {
             memory_bytes: None,
             grace_seconds: None,
             may_emulate: false,
-            card: NicRequest::default(),
+            nic: NicRequest::default(),
             is_on: true,
         }
     }
@@ -143,7 +143,7 @@ pub struct NewClone {
     /// The clone's name.
     pub name: String,
     /// The clone's first network card.
-    pub card: NicRequest,
+    pub nic: NicRequest,
     /// The name of a replication job that is to include the clone.
     pub replicate: Option<String>,
     /// When backup jobs leave the clone out.
@@ -406,7 +406,7 @@ pub enum ComputeCommand {
         /// The restored server's name; `None`: the original's name.
         name: Option<String>,
         /// The restored server's primary network card; `None`: it gets no network.
-        card: Option<NicRequest>,
+        nic: Option<NicRequest>,
         /// Whether the restored server may use its trunks although its original exists.
         with_trunks: bool,
     },

@@ -98,8 +98,8 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::OfferImage(name, offer) => rules.offer_image(&name, offer),
         ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
         ComputeCommand::Clone(new) => rules.clone_server(new),
-        ComputeCommand::Restore { point, name, card, with_trunks } => {
-            rules.restore(NewRestore { point, name, card, with_trunks, customer: None })
+        ComputeCommand::Restore { point, name, nic, with_trunks } => {
+            rules.restore(NewRestore { point, name, nic, with_trunks, customer: None })
         }
         ComputeCommand::Change(server, change, options) => rules.change(server, change, options),
         ComputeCommand::AddAddress(server, request) => rules.add_address(server, request),

@@ -464,7 +464,7 @@ impl Compute {
     /// runs with it.
     pub(super) fn other_server_with_mac(&self, mac: Mac, own: Option<ServerId>) -> Option<&Server> {
         self.servers().filter(|server| Some(server.id) != own).find(|server| {
-            server.profile.nics.iter().any(|card| card.mac == mac)
+            server.profile.nics.iter().any(|nic| nic.mac == mac)
                 || server.condition.0 == Condition::Running(Some(mac))
                 || self.further_addresses(server).any(|own| own == AllowedAddress::Mac(mac))
         })

@@ -20,7 +20,7 @@ fn limit(server: ServerId, hundredths: u32) -> ComputeCommand {
 
 impl Cluster {
     /// `pbx` with an IPv6 address on its first card, and a second card in the network `wan`.
-    fn with_two_cards() -> Self {
+    fn with_two_nics() -> Self {
         let mut cluster = Self::new();
         let wan = ServerNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
         for network in [wan, network("lan6", "2001:db8::/64", SYSTEM)] {
@@ -30,12 +30,12 @@ impl Cluster {
         cluster
     }
 
-    fn cards(&self, name: &str) -> String {
-        let card = |card: &Nic| {
-            let addresses = card.addresses.iter().map(|own| format!(" {}", own.address));
-            card.name() + &addresses.collect::<String>()
+    fn nics(&self, name: &str) -> String {
+        let nic = |nic: &Nic| {
+            let addresses = nic.addresses.iter().map(|own| format!(" {}", own.address));
+            nic.name() + &addresses.collect::<String>()
         };
-        self.server(name).profile.nics.iter().map(card).collect::<Vec<_>>().join(", ")
+        self.server(name).profile.nics.iter().map(nic).collect::<Vec<_>>().join(", ")
     }
 
     fn is_named(&self, address: &str) -> bool {
@@ -53,11 +53,11 @@ impl Cluster {
 const BOTH: &str = "eth0 10.1.0.2 2001:db8::2, eth1 10.2.0.2";
 
 #[test]
-fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
-    let mut cluster = Cluster::with_two_cards();
+fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
+    let mut cluster = Cluster::with_two_nics();
     cluster.grant(limit(cluster.pbx, 150));
     let before = cluster.server("pbx").profile.clone();
-    assert_eq!(cluster.cards("pbx"), BOTH);
+    assert_eq!(cluster.nics("pbx"), BOTH);
     cluster.replicate();
     cluster.complete(cluster.takeover(false));
     assert_eq!((&cluster.server("pbx").profile, cluster.server("pbx").place.host), (&before, TWO));
@@ -71,18 +71,18 @@ fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
         with_trunks: false,
         point,
         name: Some(name.to_owned()),
-        card: Some(NicRequest::default()),
+        nic: Some(NicRequest::default()),
     };
     cluster.complete(clone_of(cluster.pbx, "clone"));
     cluster.complete(restore("beside"));
-    assert_eq!(cluster.cards("clone"), "eth0 10.1.0.3 2001:db8::3, eth1 10.2.0.3");
-    assert_eq!(cluster.cards("beside"), "eth0 10.1.0.4 2001:db8::4, eth1 10.2.0.4");
+    assert_eq!(cluster.nics("clone"), "eth0 10.1.0.3 2001:db8::3, eth1 10.2.0.3");
+    assert_eq!(cluster.nics("beside"), "eth0 10.1.0.4 2001:db8::4, eth1 10.2.0.4");
     assert_eq!(
         cluster.server("clone").profile.options,
         [before.options.clone(), vec![ServerOption::Trunks(Trunks::Off)]].concat()
     );
-    let cards = cluster.state().servers().flat_map(|server| &server.profile.nics);
-    assert_eq!(cards.map(|card| card.mac.0).collect::<std::collections::BTreeSet<_>>().len(), 6);
+    let nics = cluster.state().servers().flat_map(|server| &server.profile.nics);
+    assert_eq!(nics.map(|nic| nic.mac.0).collect::<std::collections::BTreeSet<_>>().len(), 6);
 
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     assert!(!cluster.is_named("10.2.0.2"));
@@ -93,7 +93,7 @@ fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
 
 #[test]
 fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
-    let mut cluster = Cluster::with_two_cards();
+    let mut cluster = Cluster::with_two_nics();
     let lab = ServerNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
     cluster.grant(ComputeCommand::add_plain_network(lab));
     let (original, name, exclusion) = (cluster.pbx, "trial".to_owned(), BackupExclusion::Never);
@@ -101,25 +101,25 @@ fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
         with_trunks: false,
         original,
         name,
-        card: within("lab"),
+        nic: within("lab"),
         replicate: None,
         exclusion,
         is_on: true,
     }));
-    assert_eq!(cluster.cards("trial"), "eth0 10.3.0.2, eth1 10.2.0.3");
+    assert_eq!(cluster.nics("trial"), "eth0 10.3.0.2, eth1 10.2.0.3");
 }
 
 #[test]
-fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
-    let mut cluster = Cluster::with_two_cards();
+fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
+    let mut cluster = Cluster::with_two_nics();
     let (pbx, macs) = (cluster.pbx, |cluster: &Cluster| {
-        cluster.server("pbx").profile.nics.iter().map(|card| card.mac).collect::<Vec<_>>()
+        cluster.server("pbx").profile.nics.iter().map(|nic| nic.mac).collect::<Vec<_>>()
     });
     let before = macs(&cluster);
     let to = |address| NicRequest { address: Some(ip(address)), ..NicRequest::default() };
     cluster.grant(set_decoys_in_lan());
     cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.2"), to("10.1.0.9")));
-    assert_eq!(cluster.cards("pbx"), "eth0 10.1.0.9 2001:db8::2, eth1 10.2.0.2");
+    assert_eq!(cluster.nics("pbx"), "eth0 10.1.0.9 2001:db8::2, eth1 10.2.0.2");
     assert!(cluster.is_named("10.1.0.9") && !cluster.is_named("10.1.0.2"));
     let is_decoy = |address| cluster.state().decoys(&[]).iter().any(|range| range.contains(&ip(address)));
     assert_eq!(["10.1.0.2", "10.1.0.9", "10.1.0.3"].map(is_decoy), [false, false, true]);
@@ -129,19 +129,19 @@ fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::add_plain_network(lab));
     cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.2.0.2"), within("lab")));
     assert_eq!(
-        (cluster.cards("pbx").as_str(), macs(&cluster)),
+        (cluster.nics("pbx").as_str(), macs(&cluster)),
         ("eth0 10.1.0.9 2001:db8::2, eth1 10.3.0.2", before)
     );
     cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), within("wan")));
-    assert_eq!(cluster.cards("pbx"), "eth0 2001:db8::2, eth1 10.3.0.2, eth2 10.2.0.3");
+    assert_eq!(cluster.nics("pbx"), "eth0 2001:db8::2, eth1 10.3.0.2, eth2 10.2.0.3");
     cluster.grant(ComputeCommand::RemoveAddress(pbx, ip("2001:db8::2")));
     cluster.complete(clone_of(pbx, "clone"));
-    assert_eq!(cluster.cards("clone"), "eth1 10.3.0.3, eth2 10.2.0.4", "the guest knows its cards by name");
+    assert_eq!(cluster.nics("clone"), "eth1 10.3.0.3, eth2 10.2.0.4", "the guest knows its cards by name");
 }
 
 #[test]
 fn an_address_that_a_server_cannot_have_is_refused() {
-    let mut cluster = Cluster::with_two_cards();
+    let mut cluster = Cluster::with_two_nics();
     let (pbx, second) = (cluster.pbx, cluster.server("pbx").profile.nics[1].mac);
     let add = |address| {
         ComputeCommand::AddAddress(pbx, NicRequest { address: Some(ip(address)), ..NicRequest::default() })

@@ -20,7 +20,7 @@ impl Cluster {
         let [Action::Request(EngineRequest::Start(_, definition), _)] = &self.actions(ONE)[..] else {
             panic!()
         };
-        definition.card.as_ref().unwrap().awaits_bridge
+        definition.nic.as_ref().unwrap().awaits_bridge
     }
 }
 
@@ -69,7 +69,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     cluster.replicate();
     let point = cluster.job().point();
     let restore =
-        |card| ComputeCommand::Restore { with_trunks: false, point, name: Some("copy".to_owned()), card };
+        |nic| ComputeCommand::Restore { with_trunks: false, point, name: Some("copy".to_owned()), nic };
     for command in [
         ComputeCommand::Move(cluster.pbx, Some(TWO)),
         cluster.takeover(false),

@@ -20,7 +20,7 @@ fn text(text: &str) -> String {
     text.to_owned()
 }
 
-fn card() -> NicRequest {
+fn nic() -> NicRequest {
     NicRequest { network: Some(text("lan")), address: Some([10, 1, 0, 9].into()), mac: Some(mac(9)) }
 }
 
@@ -115,14 +115,14 @@ fn new_server() -> NewServer {
         engine: Some(EngineKind::Qemu),
         memory_bytes: Some(1 << 30),
         grace_seconds: Some(30),
-        card: card(),
+        nic: nic(),
         ..new("pbx")
     }
 }
 
 fn new_clone() -> NewClone {
     let (name, replicate, exclusion) = (text("copy"), Some(text("geo")), BackupExclusion::Next);
-    NewClone { original: SERVER, name, card: card(), replicate, exclusion, is_on: true, with_trunks: false }
+    NewClone { original: SERVER, name, nic: nic(), replicate, exclusion, is_on: true, with_trunks: false }
 }
 
 fn commands_up_to_level_7() -> Vec<ComputeCommand> {
@@ -152,7 +152,7 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         ComputeCommand::RemoveNetwork(text("lan")),
         create(new.clone()),
         ComputeCommand::Clone(new_clone()),
-        ComputeCommand::Restore { with_trunks: false, point: POINT, name, card: Some(card()) },
+        ComputeCommand::Restore { with_trunks: false, point: POINT, name, nic: Some(nic()) },
         ComputeCommand::Change(SERVER, change.clone(), Vec::new()),
         ComputeCommand::Start(SERVER),
         ComputeCommand::Stop(SERVER, Some(5)),
@@ -183,9 +183,9 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         }),
         ComputeCommand::Create(new, options.clone(), None),
         ComputeCommand::Change(SERVER, change, options),
-        ComputeCommand::AddAddress(SERVER, card()),
+        ComputeCommand::AddAddress(SERVER, nic()),
         ComputeCommand::RemoveAddress(SERVER, address),
-        ComputeCommand::ChangeAddress(SERVER, address, card()),
+        ComputeCommand::ChangeAddress(SERVER, address, nic()),
     ]
 }
 
@@ -203,7 +203,7 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
             with_trunks: false,
             original: SERVER,
             name,
-            card: card(),
+            nic: nic(),
             replicate: None,
             exclusion,
             is_on: false,
@@ -280,7 +280,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         spec: spec.clone(),
         name: Some(text("a")),
         customer: None,
-        card: Some(NicRequest::default()),
+        nic: Some(NicRequest::default()),
         is_on: true,
     });
     let dataset =
@@ -302,7 +302,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
     let restore = NewRestore {
         point: POINT,
         name: None,
-        card: None,
+        nic: None,
         with_trunks: false,
         customer: Some(text("acme")),
     };
@@ -403,13 +403,13 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::Clone(NewClone {
                 original: SERVER,
                 name: text("b"),
-                card: NicRequest::default(),
+                nic: NicRequest::default(),
                 replicate: None,
                 exclusion: BackupExclusion::Never,
                 is_on: true,
                 with_trunks: true,
             }),
-            ComputeCommand::Restore { point: POINT, name: None, card: None, with_trunks: true },
+            ComputeCommand::Restore { point: POINT, name: None, nic: None, with_trunks: true },
             ComputeCommand::SetBillingZone(text("UTC")),
             ComputeCommand::CreateAnywhere(new("a"), Vec::new(), None),
             ComputeCommand::SetDefaults(DefaultsChange {

@@ -299,7 +299,7 @@ fn a_clone_joins_the_replication_job_that_it_names() {
             with_trunks: false,
             original,
             name,
-            card: NicRequest::default(),
+            nic: NicRequest::default(),
             replicate,
             exclusion,
             is_on: true,

@@ -89,6 +89,6 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");
     cluster.grant(right);
     let config = cluster.next_start();
-    assert_eq!((config.name_servers, config.card.unwrap().has_nat), (vec![[9; 4].into()], true));
+    assert_eq!((config.name_servers, config.nic.unwrap().has_nat), (vec![[9; 4].into()], true));
     assert_eq!(ServerOption::time_zone(&config.options).unwrap(), "Europe/Berlin");
 }

@@ -10,7 +10,7 @@ fn incoming_server(cluster: &Cluster, address: &str) -> IncomingServer {
     spec.nics[0].mac = mac(7);
     spec.nics[0].addresses =
         vec![NicAddress { network: "voice".to_owned(), address: address.parse().unwrap() }];
-    IncomingServer { spec, name: None, customer: None, card: Some(NicRequest::default()), is_on: true }
+    IncomingServer { spec, name: None, customer: None, nic: Some(NicRequest::default()), is_on: true }
 }
 
 fn import(new: IncomingServer) -> ComputeCommand {
@@ -39,7 +39,7 @@ fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
     let mut cluster = Cluster::new();
     let new = incoming_server(&cluster, "192.0.2.7");
     cluster.refuse(import(new.clone()), "network_missing", "192.0.2.7 in the network voice");
-    let isolated = IncomingServer { card: None, ..new };
+    let isolated = IncomingServer { nic: None, ..new };
     let changes: [fn(&mut ServerSpec); 3] = [
         |spec| spec.name = "../etc".to_owned(),
         |spec| spec.memory_bytes = 1,

@@ -203,7 +203,7 @@ fn a_restore_test_goes_on_when_its_server_is_deleted() {
     let Action::Request(EngineRequest::TestBoot(_, definition), _) = &cluster.actions(TWO)[0] else {
         panic!()
     };
-    assert_eq!(definition.card.as_ref().unwrap().bridge, None);
+    assert_eq!(definition.nic.as_ref().unwrap().bridge, None);
 }
 
 #[test]

@@ -34,12 +34,12 @@ fn address(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
 
-fn clone_with(original: ServerId, card: NicRequest) -> ComputeCommand {
+fn clone_with(original: ServerId, nic: NicRequest) -> ComputeCommand {
     ComputeCommand::Clone(NewClone {
         with_trunks: false,
         original,
         name: "b".to_owned(),
-        card,
+        nic,
         replicate: None,
         exclusion: Default::default(),
         is_on: true,
@@ -92,7 +92,7 @@ fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
         with_trunks: false,
         point,
         name: Some("restored".to_owned()),
-        card: None,
+        nic: None,
     });
     cluster.complete(clone_of(cluster.pbx, "clone"));
     cluster.complete(cluster.takeover(false));
@@ -116,7 +116,7 @@ fn a_customer_does_not_get_a_switched_off_filter_back_by_a_restore() {
         with_trunks: false,
         point,
         name: Some("b".to_owned()),
-        card: None,
+        nic: None,
     });
     assert_eq!(cluster.server("b").profile.address_filter(), AddressFilter::On);
 }
@@ -179,7 +179,7 @@ fn a_network_gives_only_its_range_and_no_address_of_a_named_system() {
 }
 
 #[test]
-fn each_vlan_of_a_bridge_gets_a_card_of_its_own() {
+fn each_vlan_of_a_bridge_gets_a_nic_of_its_own() {
     let mut cluster = Cluster::new();
     let add = |vlan| {
         let policy = NetworkPolicy { vlan: Some(vlan), ..NetworkPolicy::default() };
@@ -190,7 +190,7 @@ fn each_vlan_of_a_bridge_gets_a_card_of_its_own() {
     let request = NicRequest { network: Some("voice".to_owned()), ..NicRequest::default() };
     cluster.grant(ComputeCommand::AddAddress(cluster.pbx, request));
     let [Action::Request(EngineRequest::Start(_, config), _)] = &cluster.actions(ONE)[..] else { panic!() };
-    assert_eq!(Vec::from_iter(config.cards().map(|card| card.vlan)), [None, Some(20)]);
+    assert_eq!(Vec::from_iter(config.nics().map(|nic| nic.vlan)), [None, Some(20)]);
 }
 
 #[test]

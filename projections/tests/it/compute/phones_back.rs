@@ -96,7 +96,7 @@ fn the_boot_of_a_restored_server_is_hidden_although_its_host_knows_no_connection
     let mut cluster = telephone_system();
     let point = cluster.state().points_of(cluster.pbx)[0].id;
     let name = Some("restored".to_owned());
-    cluster.complete(ComputeCommand::Restore { with_trunks: false, point, name, card: None });
+    cluster.complete(ComputeCommand::Restore { with_trunks: false, point, name, nic: None });
     assert!(!cluster.state().is_telephone_system(cluster.server("restored")));
     assert_eq!(cluster.hidden_resets_with(TWO, &[]), Some((vec![], 120)));
 }

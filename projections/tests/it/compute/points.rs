@@ -57,12 +57,12 @@ impl Cluster {
         self.job().point()
     }
 
-    fn restore_as(&mut self, point: RecoveryPointId, name: &str, card: Option<NicRequest>) {
+    fn restore_as(&mut self, point: RecoveryPointId, name: &str, nic: Option<NicRequest>) {
         self.complete(ComputeCommand::Restore {
             with_trunks: false,
             point,
             name: Some(name.to_owned()),
-            card,
+            nic,
         });
     }
 

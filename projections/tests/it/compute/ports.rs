@@ -43,8 +43,8 @@ impl Cluster {
     }
 
     fn import_with(&mut self, spec: ServerSpec) -> Result<Vec<Event>, Rejection> {
-        let card = Some(NicRequest::default());
-        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, card, is_on: true };
+        let nic = Some(NicRequest::default());
+        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, nic, is_on: true };
         let import = NewImport { new, host: None, pool: None, original: None, with_trunks: false };
         self.ask_remote(RemoteCommand::ImportCopy(Box::new(import)))
     }

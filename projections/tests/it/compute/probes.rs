@@ -38,8 +38,8 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
 #[test]
 fn an_address_that_was_asked_for_is_refused_while_it_answers() {
     let mut cluster = on_a_switch();
-    let card = NicRequest { address: Some(address(9)), ..NicRequest::default() };
-    let command = create(NewServer { card, ..new("next") });
+    let nic = NicRequest { address: Some(address(9)), ..NicRequest::default() };
+    let command = create(NewServer { nic, ..new("next") });
     cluster.refuse(probed(command.clone(), &[(9, Some(STRANGER))]), "address_in_use", "02:09:09:09:09:09");
     cluster.grant(probed(command, &[(9, None)]));
 }
@@ -57,7 +57,7 @@ fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_n
     let spec = cluster.server("pbx").profile.clone();
     let old_mac = cluster.nic("pbx").mac;
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let new = IncomingServer { spec, name: None, customer: None, card: Some(NicRequest::default()), is_on: true };
+    let new = IncomingServer { spec, name: None, customer: None, nic: Some(NicRequest::default()), is_on: true };
     let import = |original| {
         let import = NewImport { new: new.clone(), host: None, pool: None, original, with_trunks: false };
         ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))

@@ -21,7 +21,7 @@ fn no_way_to_a_further_server_passes_the_quota() {
     cluster.grant(quota(Resource::Servers, 1));
     let point = cluster.state().points_of(server)[0].id;
     let restore =
-        ComputeCommand::Restore { with_trunks: false, point, name: Some("b".to_owned()), card: None };
+        ComputeCommand::Restore { with_trunks: false, point, name: Some("b".to_owned()), nic: None };
     for command in [create(new_in("acme", "b")), clone_of(server, "b"), restore] {
         cluster.refuse(command, "quota_exceeded", "for servers is 1; it uses 1, and this needs 1 more");
     }

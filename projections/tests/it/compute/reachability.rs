@@ -29,8 +29,8 @@ impl Cluster {
     }
 
     pub(super) fn restore_named(&mut self, point: RecoveryPointId, name: &str) {
-        let (name, card) = (Some(name.to_owned()), Some(NicRequest::default()));
-        self.complete(ComputeCommand::Restore { point, name, card, with_trunks: false });
+        let (name, nic) = (Some(name.to_owned()), Some(NicRequest::default()));
+        self.complete(ComputeCommand::Restore { point, name, nic, with_trunks: false });
     }
 
     /// What a server has, and what it lacks.
@@ -81,7 +81,7 @@ fn only_a_restore_for_another_customer_goes_without_the_keys() {
     for (name, customer) in [("same", None), ("other", Some("alpha".to_owned()))] {
         let expected = customer.is_some();
         let new =
-            NewRestore { point, name: Some(name.to_owned()), card: None, with_trunks: false, customer };
+            NewRestore { point, name: Some(name.to_owned()), nic: None, with_trunks: false, customer };
         cluster.ask_remote(RemoteCommand::RestoreInto(new)).unwrap();
         let host = cluster.server(name).place.host;
         let withholds = cluster.actions(host).into_iter().find_map(|action| {
@@ -119,8 +119,8 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
     for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
-        let (spec, card) = (manifest.spec(), Some(NicRequest::default()));
-        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, card, is_on: true };
+        let (spec, nic) = (manifest.spec(), Some(NicRequest::default()));
+        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, nic, is_on: true };
         let import = Box::new(NewImport { new, host: None, pool: None, original: None, with_trunks: false });
         let command = if is_vouched {
             RemoteCommand::KeepSettings(Trusted::Import(import))
@@ -160,8 +160,8 @@ fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_witho
     let point = cluster.certify().back_pbx_up();
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let name = Some("again".to_owned());
-    let card = Some(NicRequest::default());
-    let restore = ComputeCommand::Restore { point, name, card, with_trunks: false };
+    let nic = Some(NicRequest::default());
+    let restore = ComputeCommand::Restore { point, name, nic, with_trunks: false };
     let command = cluster.world.command(1, 0, CommandBody::compute(restore));
     cluster.world.carry_out_without(command, Kind::CertificateChanged);
     cluster.work_until(None);

@@ -182,7 +182,7 @@ fn a_copy_needs_no_new_list_of_running_servers() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     let (server, generation) = (cluster.pbx, cluster.server("pbx").generation);
-    let mac = cluster.server("pbx").profile.nics.first().map(|card| card.mac);
+    let mac = cluster.server("pbx").profile.nics.first().map(|nic| nic.mac);
     cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Running(mac) });
     let running = [Running { server, mac, is_impaired: false }];
     for _ in 0..2 {

@@ -422,7 +422,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     new.complete(ComputeCommand::Restore {
         point: RecoveryPointId::new([3; 16]),
         name: None,
-        card: Some(NicRequest::default()),
+        nic: Some(NicRequest::default()),
         with_trunks: false,
     });
     let schedule = &new.state().plan("nightly").unwrap().schedule;

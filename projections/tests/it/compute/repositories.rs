@@ -235,7 +235,7 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
     cluster.grant(ComputeCommand::Restore {
         point,
         name,
-        card: Some(NicRequest::default()),
+        nic: Some(NicRequest::default()),
         with_trunks: false,
     });
     let [restore] = &cluster.start_due()[..] else { panic!("the check goes on") };

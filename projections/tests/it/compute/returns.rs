@@ -42,7 +42,7 @@ impl Cluster {
 #[test]
 fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
     let mut cluster = Cluster::new();
-    let (pbx, card) = (cluster.pbx, cluster.nic("pbx"));
+    let (pbx, nic) = (cluster.pbx, cluster.nic("pbx"));
     cluster.delete_pbx();
     let successor = cluster.create(new("pbx"));
     cluster.refuse(ComputeCommand::Undelete(pbx, None), "already_exists", "--as NEW-NAME");
@@ -51,7 +51,7 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
 
     cluster.complete(ComputeCommand::Undelete(pbx, None));
     cluster.clean(ONE);
-    assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, card));
+    assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, nic));
     assert_eq!((cluster.deleted().len(), cluster.state().points().count()), (0, 0));
 }
 

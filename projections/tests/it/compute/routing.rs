@@ -51,7 +51,7 @@ pub(super) fn forward(
 pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewServer {
     NewServer {
         host: Some(host),
-        card: NicRequest { network: Some(network.to_owned()), ..Default::default() },
+        nic: NicRequest { network: Some(network.to_owned()), ..Default::default() },
         ..new(name)
     }
 }
@@ -93,9 +93,9 @@ fn every_address_of_a_routed_range_is_given_but_that_of_forwards() {
     cluster.forward_pbx(None);
     for last in 1..=3 {
         cluster.create(new_on("public", &format!("p{last}"), TWO));
-        let card =
-            run_config(cluster.state(), &cluster.server(&format!("p{last}")).profile, "main").card.unwrap();
-        assert_eq!((card.address.to_string(), card.awaits_bridge), (format!("203.0.113.{last}/32"), false));
+        let nic =
+            run_config(cluster.state(), &cluster.server(&format!("p{last}")).profile, "main").nic.unwrap();
+        assert_eq!((nic.address.to_string(), nic.awaits_bridge), (format!("203.0.113.{last}/32"), false));
     }
     cluster.refuse(create(new_on("public", "more", ONE)), "network_full", "public");
     assert_eq!(cluster.claimed(), [1, 3, 0]);

@@ -22,7 +22,7 @@ fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
     cluster.revive(ONE);
     assert_eq!(cluster.unseen(), [ONE]);
     let point = cluster.state().points().next().unwrap().id;
-    cluster.complete(ComputeCommand::Restore { point, name: None, card: None, with_trunks: false });
+    cluster.complete(ComputeCommand::Restore { point, name: None, nic: None, with_trunks: false });
     assert_eq!(cluster.unseen(), []);
     assert_eq!(cluster.server("pbx").profile.trunks(), Trunks::On, "its original is gone");
 }

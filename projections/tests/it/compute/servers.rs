@@ -6,8 +6,8 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use super::*;
 
-fn with_card(card: NicRequest) -> ComputeCommand {
-    create(NewServer { card, ..new("other") })
+fn with_nic(nic: NicRequest) -> ComputeCommand {
+    create(NewServer { nic, ..new("other") })
 }
 
 fn at(address: &str) -> NicRequest {
@@ -59,7 +59,7 @@ fn an_address_is_a_free_one_of_a_network() {
         ("10.1.0.102", "invalid_value", "host of the cluster"),
         ("10.2.0.9", "invalid_value", "palisade network list"),
     ] {
-        cluster.refuse(with_card(at(address)), code, words);
+        cluster.refuse(with_nic(at(address)), code, words);
     }
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.create(new("next"));
@@ -70,9 +70,9 @@ fn an_address_is_a_free_one_of_a_network() {
     );
     cluster.grant(ComputeCommand::add_plain_network(network("tiny", "10.2.0.0/30", SYSTEM)));
     cluster.refuse(create(new("other")), "invalid_value", "such as lan or tiny");
-    let card = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
-    cluster.create(NewServer { card: card.clone(), ..new("small") });
-    cluster.refuse(with_card(card), "network_full", "tiny");
+    let nic = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
+    cluster.create(NewServer { nic: nic.clone(), ..new("small") });
+    cluster.refuse(with_nic(nic), "network_full", "tiny");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
     cluster.refuse(ComputeCommand::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
     cluster.grant(ComputeCommand::add_plain_network(dmz("2001:db8::/64")));
     cluster.create(NewServer {
-        card: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
+        nic: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
         ..new("six")
     });
     assert_eq!(cluster.nic("six").addresses[0].address.to_string(), "2001:db8::2");
@@ -116,7 +116,7 @@ fn decoys_are_the_addresses_that_nothing_has_or_had() {
 }
 
 #[test]
-fn a_mac_address_is_a_card_s_and_a_conflict_names_the_other_server() {
+fn a_mac_address_is_a_nic_s_and_a_conflict_names_the_other_server() {
     let mut cluster = Cluster::new();
     let (other, taken) = (cluster.create(new("two")), cluster.nic("pbx").mac);
     assert_eq!(taken.0[0], 2, "locally administered, and no multicast");
@@ -129,7 +129,7 @@ fn a_mac_address_is_a_card_s_and_a_conflict_names_the_other_server() {
         (taken, "mac_in_use", "the virtual server pbx"),
     ] {
         cluster.refuse(set_mac(other, wanted), code, words);
-        cluster.refuse(with_card(NicRequest { mac: Some(wanted), ..NicRequest::default() }), code, words);
+        cluster.refuse(with_nic(NicRequest { mac: Some(wanted), ..NicRequest::default() }), code, words);
     }
     cluster.observe("pbx", Condition::Running(Some(taken)));
     cluster.grant(set_mac(cluster.pbx, mac(1)));
@@ -157,7 +157,7 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         cluster.replicate();
         cluster.grant(set_mac(cluster.pbx, mac(1)));
         if is_in_use {
-            cluster.complete(with_card(NicRequest { mac: Some(then), ..NicRequest::default() }));
+            cluster.complete(with_nic(NicRequest { mac: Some(then), ..NicRequest::default() }));
         }
         cluster.grant(cluster.takeover_from_point());
         cluster.work_until(Some(Step::MakeVolume));
@@ -313,7 +313,7 @@ fn each_command_needs_its_privilege() {
     for (privilege, commands) in [
         ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop(pbx, None)]),
         ("vps.edit", edits.into()),
-        ("vps.edit", vec![ComputeCommand::Restore { with_trunks: false, point, name: None, card: None }]),
+        ("vps.edit", vec![ComputeCommand::Restore { with_trunks: false, point, name: None, nic: None }]),
         (
             "vps.takeover",
             vec![
@@ -350,7 +350,7 @@ fn a_customer_sees_and_names_only_its_own() {
         with_trunks: false,
         point: foreign.point(),
         name: Some("a".to_owned()),
-        card: None,
+        nic: None,
     };
     for command in [
         ComputeCommand::Stop(pbx, None),
@@ -368,13 +368,13 @@ fn a_customer_sees_and_names_only_its_own() {
         cluster.refuse(command, "not_found", "are the provider's");
     }
     cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another customer");
-    cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
+    cluster.refuse(with_nic(at("10.1.0.9")), "invalid_value", "no network that this server can use");
     let elsewhere = NewServer { customer: Some(SYSTEM.to_owned()), ..new("a") };
     cluster.refuse(create(elsewhere), "invalid_value", "not one of your customers");
 }
 
 #[test]
-fn a_restored_server_gets_its_former_card_but_no_network_of_another_customer() {
+fn a_restored_server_gets_its_former_nic_but_no_network_of_another_customer() {
     let mut cluster = Cluster::new();
     let nic = cluster.nic("pbx");
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
@@ -383,7 +383,7 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_customer() {
         with_trunks: false,
         point: cluster.job().point(),
         name: None,
-        card: Some(NicRequest::default()),
+        nic: Some(NicRequest::default()),
     };
     cluster.refuse(restore.clone(), "already_exists", "'pbx'");
     cluster.complete(ComputeCommand::Delete(cluster.pbx));

@@ -196,8 +196,8 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
     unmapped.refuse(take_over.clone(), "network_missing", "palisade site map other voice --to NETWORK");
 
     let mut site = Cluster::serving();
-    let card = site.nic("pbx-other");
-    assert_eq!((card.mac, card.addresses[0].address.to_string()), (mac(7), "10.1.0.77".to_owned()));
+    let nic = site.nic("pbx-other");
+    assert_eq!((nic.mac, nic.addresses[0].address.to_string()), (mac(7), "10.1.0.77".to_owned()));
     site.refuse(take_over, "taken_over", "already");
     assert_eq!(site.receive(2).unwrap_err().code(), "taken_over");
 }

@@ -34,7 +34,7 @@ fn import_of(spec: &ServerSpec, name: &str, original: ServerId) -> Box<NewImport
         spec: spec.clone(),
         name: Some(name.to_owned()),
         customer: None,
-        card: None,
+        nic: None,
         is_on: false,
     };
     Box::new(NewImport { new, host: None, pool: None, original: Some(original), with_trunks: false })
@@ -83,7 +83,7 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
 
     let restore = |name: &str| {
         let (name, customer) = (Some(name.to_owned()), Some("acme".to_owned()));
-        NewRestore { point: RecoveryPointId::new([7; 16]), name, card: None, with_trunks: false, customer }
+        NewRestore { point: RecoveryPointId::new([7; 16]), name, nic: None, with_trunks: false, customer }
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::RestoreInto(restore("b"))));
     cluster.complete(ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(restore("c")))));

@@ -7,7 +7,7 @@ fn trunks_of_import(original: impl Fn(&Cluster) -> Option<ServerId>, with_trunks
     let mut cluster = Cluster::new();
     let spec = cluster.server("pbx").profile.clone();
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let new = IncomingServer { spec, name: None, customer: None, card: Some(NicRequest::default()), is_on: true };
+    let new = IncomingServer { spec, name: None, customer: None, nic: Some(NicRequest::default()), is_on: true };
     let import = NewImport { new, host: None, pool: None, original: original(&cluster), with_trunks };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import))));
     cluster.server("pbx").profile.trunks()

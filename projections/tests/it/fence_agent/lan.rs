@@ -90,7 +90,7 @@ fn router(act: &AgentAction) -> Option<Frame> {
 /// The router, and the kernel of the server that `orders` names.
 fn kernel(act: &AgentAction) -> Option<Frame> {
     let is_asked = matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
-    is_asked.then_some(Frame::Has(address(9), CARD)).or_else(|| router(act))
+    is_asked.then_some(Frame::Has(address(9), NIC)).or_else(|| router(act))
 }
 
 /// Orders to claim so many servers of one host, which are spread over so many networks.
@@ -138,8 +138,8 @@ fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_m
 fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
     let mut lan = Lan::new(&crowd(40, 1));
     let all_but_one = |act: &AgentAction| match act {
-        AgentAction::Send(_, Frame::WhoHas(asked, Some(CARD))) if *asked != address(40) => {
-            Some(Frame::Has(*asked, CARD))
+        AgentAction::Send(_, Frame::WhoHas(asked, Some(NIC))) if *asked != address(40) => {
+            Some(Frame::Has(*asked, NIC))
         }
         AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => router(act),
     };
@@ -241,7 +241,7 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
     let pbx = |act: &AgentAction| matches!(act, AgentAction::AskSip(_)).then_some(Frame::Loop).or_else(|| kernel(act));
     let serving_port = |act: &AgentAction| {
         matches!(act, AgentAction::Send(_, Frame::WhoServes(..)))
-            .then_some(Frame::Has(address(9), CARD))
+            .then_some(Frame::Has(address(9), NIC))
             .or_else(|| kernel(act))
     };
     type Answer = fn(&AgentAction) -> Option<Frame>;

@@ -69,7 +69,7 @@ pub(super) fn has_trunks(options: &[ServerOption]) -> bool {
 
 /// Whether a running server registers its trunks.
 pub(super) fn registers(definition: &RunConfig) -> bool {
-    definition.card.is_some() && has_trunks(&definition.options)
+    definition.nic.is_some() && has_trunks(&definition.options)
 }
 
 pub(super) fn set_trunks(id: ServerId, is_on: bool) -> ComputeCommand {
@@ -83,11 +83,11 @@ pub(super) fn restrict(id: ServerId) -> ComputeCommand {
 }
 
 pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> ComputeCommand {
-    let (card, exclusion) = (NicRequest::default(), BackupExclusion::Never);
+    let (nic, exclusion) = (NicRequest::default(), BackupExclusion::Never);
     ComputeCommand::Clone(NewClone {
         original,
         name,
-        card,
+        nic,
         replicate: None,
         exclusion,
         is_on: true,
@@ -100,10 +100,10 @@ pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> Comp
 pub(super) fn restore(
     point: &RecoveryPoint,
     name: String,
-    card: Option<NicRequest>,
+    nic: Option<NicRequest>,
     with_trunks: bool,
 ) -> (ComputeCommand, String) {
-    let new = NewRestore { point: point.id, name: Some(name), card, with_trunks, customer: None };
+    let new = NewRestore { point: point.id, name: Some(name), nic, with_trunks, customer: None };
     let customer = &point.profile.customer;
     match point.id.get().first().map(|byte| byte % 3) {
         Some(0) => (
@@ -115,7 +115,7 @@ pub(super) fn restore(
             (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --customer {customer}"))
         }
         _ => (
-            ComputeCommand::Restore { point: new.point, name: new.name, card: new.card, with_trunks },
+            ComputeCommand::Restore { point: new.point, name: new.name, nic: new.nic, with_trunks },
             String::new(),
         ),
     }

@@ -145,7 +145,7 @@ impl World {
         // For a server without an address, a restore asks which of several networks it is to get.
         let first =
             self.source.state().networks().next().filter(|_| point.profile.addresses().next().is_none());
-        let card = NicRequest { network: first.map(|network| network.name.clone()), ..NicRequest::default() };
-        Some(self.restore_as(Side::Source, &point, name, (Some(card), false)).map_or(id, |(_, new)| new))
+        let nic = NicRequest { network: first.map(|network| network.name.clone()), ..NicRequest::default() };
+        Some(self.restore_as(Side::Source, &point, name, (Some(nic), false)).map_or(id, |(_, new)| new))
     }
 }

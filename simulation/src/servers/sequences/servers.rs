@@ -30,7 +30,7 @@ fn address(choice: &mut Choice) -> IpAddr {
     [10, 1, 0, 2 + choice.prng.bytes::<1>()[0] % 7].into()
 }
 
-fn card(choice: &mut Choice) -> NicRequest {
+fn nic(choice: &mut Choice) -> NicRequest {
     let address = Some(address(choice)).filter(|_| choice.chance(300));
     NicRequest { network: Some("lan".to_owned()), address, mac: None }
 }
@@ -72,19 +72,19 @@ impl World {
     }
 
     fn create_from(&mut self, new: NewServer, choice: &mut Choice) -> Option<()> {
-        let (host, card) = (choice.host(self, |host| self.source.follows(host))?, card(choice));
+        let (host, nic) = (choice.host(self, |host| self.source.follows(host))?, nic(choice));
         let (name, customer) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
         let shared = PoolRef { host, pool: SHARED.to_owned() };
         let pool = (self.source.state().is_shared(&shared) && choice.chance(750)).then_some(shared.pool);
         let host = Some(host).filter(|_| !choice.chance(250));
-        let address = card.address.map(|address| format!(" --address {address}")).unwrap_or_default();
+        let address = nic.address.map(|address| format!(" --address {address}")).unwrap_or_default();
         let line = format!(
             "server add {name} --host {} --customer {customer}{address}{}{}",
             host.map_or("auto".to_owned(), |host| format!("h{host}")),
             option("engine qemu", new.engine.is_some()),
             option("pool shared", pool.is_some())
         );
-        let new = NewServer { host, pool, customer: Some(customer.to_owned()), card, ..new };
+        let new = NewServer { host, pool, customer: Some(customer.to_owned()), nic, ..new };
         let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
         let server = self.add(Side::Source, (&name, &line), command(new, Vec::new(), None))?;
         self.give_own_trunk(server);
@@ -108,8 +108,8 @@ impl World {
         let name = self
             .free_name(side, choice)
             .map(|free| if is_taken { free } else { point.profile.name.clone() })?;
-        let card = (!choice.chance(150)).then(NicRequest::default);
-        self.restore_as(side, &point, name, (card, choice.chance(100))).map(drop)
+        let nic = (!choice.chance(150)).then(NicRequest::default);
+        self.restore_as(side, &point, name, (nic, choice.chance(100))).map(drop)
     }
 
     pub(super) fn restore_as(
@@ -117,13 +117,13 @@ impl World {
         side: Side,
         point: &RecoveryPoint,
         name: String,
-        (card, with_trunks): (Option<NicRequest>, bool),
+        (nic, with_trunks): (Option<NicRequest>, bool),
     ) -> Option<ServerKey> {
-        let network = card.iter().flat_map(|card| &card.network).map(|name| format!(" --network {name}"));
+        let network = nic.iter().flat_map(|nic| &nic.network).map(|name| format!(" --network {name}"));
         let options = String::from_iter(network)
-            + &option("isolated", card.is_none())
+            + &option("isolated", nic.is_none())
             + &option("with-trunks", with_trunks);
-        let (command, form) = messages::restore(point, name.clone(), card, with_trunks);
+        let (command, form) = messages::restore(point, name.clone(), nic, with_trunks);
         let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
         let server = self.add(side, (&name, &line), command)?;
         self.note_copy(server, (side, point.server), &point.profile, with_trunks);
@@ -151,9 +151,9 @@ impl World {
     pub(super) fn import(&mut self, choice: &mut Choice) -> Option<()> {
         let ((from, manifest, data), side) = (self.archive.clone()?, choice.side(self));
         let (name, with_trunks, spec) = (self.free_name(side, choice)?, choice.chance(100), manifest.spec());
-        let card = Some(NicRequest::default());
+        let nic = Some(NicRequest::default());
         let new =
-            IncomingServer { spec: spec.clone(), name: Some(name.clone()), customer: None, card, is_on: true };
+            IncomingServer { spec: spec.clone(), name: Some(name.clone()), customer: None, nic, is_on: true };
         let line =
             format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;
@@ -198,15 +198,15 @@ impl World {
     }
 
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, server), card) = (choice.any_server(self)?, card(choice));
+        let ((side, server), nic) = (choice.any_server(self)?, nic(choice));
         let own = server.profile.addresses().next().map(|own| own.address);
-        let new = card.address.map(|address| address.to_string()).unwrap_or_default();
+        let new = nic.address.map(|address| address.to_string()).unwrap_or_default();
         let (line, command) = match (own, choice.prng.below(3)) {
             (Some(own), 0) => (format!("remove {own}"), ComputeCommand::RemoveAddress(server.id, own)),
             (Some(own), 1) => {
-                (format!("change {own} {new}"), ComputeCommand::ChangeAddress(server.id, own, card))
+                (format!("change {own} {new}"), ComputeCommand::ChangeAddress(server.id, own, nic))
             }
-            _ => (format!("add {new}"), ComputeCommand::AddAddress(server.id, card)),
+            _ => (format!("add {new}"), ComputeCommand::AddAddress(server.id, nic)),
         };
         self.ask(side, &format!("server address {} {line}", server.profile.name), command).ok()?;
         self.note_change((side, server.id));

@@ -81,12 +81,12 @@ impl Facts {
         for words in &lines {
             facts.read(words);
         }
-        let card = facts.default_route.as_ref().map(|(card, _)| card.as_str());
-        let mut of_card = facts.addresses.iter().filter(|(name, _)| Some(name.as_str()) == card);
-        facts.address = of_card.find(|(_, address)| address.is_ipv4()).map(|(_, address)| *address);
+        let nic = facts.default_route.as_ref().map(|(nic, _)| nic.as_str());
+        let mut of_nic = facts.addresses.iter().filter(|(name, _)| Some(name.as_str()) == nic);
+        facts.address = of_nic.find(|(_, address)| address.is_ipv4()).map(|(_, address)| *address);
         for words in &lines {
             match words[..] {
-                ["mac", name, mac] if Some(name) == card => facts.mac = mac.parse().ok(),
+                ["mac", name, mac] if Some(name) == nic => facts.mac = mac.parse().ok(),
                 ["blocks", folder, "0"] => {
                     if let Some(mount) = facts.state.mounts.get_mut(&unescaped(folder)) {
                         mount.has_no_blocks = true;
@@ -110,13 +110,13 @@ impl Facts {
             ["init", path] => self.init = Some(path.to_owned()),
             ["has", "guard"] => self.state.has_guard = true,
             ["has", program] => _ = self.programs.insert(program.to_owned()),
-            ["address", card, address] => {
-                self.addresses.extend(address.parse().map(|address| (card.to_owned(), address)));
+            ["address", nic, address] => {
+                self.addresses.extend(address.parse().map(|address| (nic.to_owned(), address)));
             }
             ["route", ref route @ ..] if self.default_route.is_none() => {
                 let after = |key| route.iter().skip_while(|word| **word != key).nth(1);
                 let gateway = after("via").and_then(|address| address.parse().ok());
-                self.default_route = after("dev").map(|card| ((*card).to_owned(), gateway));
+                self.default_route = after("dev").map(|nic| ((*nic).to_owned(), gateway));
             }
             ["device", path] => _ = self.devices.insert(path.to_owned()),
             ["open", folder, target] => _ = self.read_open_file(folder, target),
@@ -149,8 +149,8 @@ impl Facts {
     }
 
     /// The interface that has an address.
-    pub(super) fn card_with(&self, address: IpAddr) -> Option<&str> {
-        self.addresses.iter().find(|(_, held)| *held == address).map(|(card, _)| card.as_str())
+    pub(super) fn nic_with(&self, address: IpAddr) -> Option<&str> {
+        self.addresses.iter().find(|(_, held)| *held == address).map(|(nic, _)| nic.as_str())
     }
 
     /// The processes that listen for SIP, without systemd, which may listen on their behalf.
@@ -164,9 +164,9 @@ impl Facts {
     /// One line for each interface: its name and its addresses. That of the default route is first.
     pub(super) fn interfaces(&self) -> String {
         let mut lines = BTreeMap::<_, String>::new();
-        for (card, address) in &self.addresses {
-            let is_further = self.default_route.as_ref().is_none_or(|(first, _)| first != card);
-            lines.entry((is_further, card)).or_insert_with(|| card.clone()).push_str(&format!(" {address}"));
+        for (nic, address) in &self.addresses {
+            let is_further = self.default_route.as_ref().is_none_or(|(first, _)| first != nic);
+            lines.entry((is_further, nic)).or_insert_with(|| nic.clone()).push_str(&format!(" {address}"));
         }
         lines.into_values().map(|line| line + "\n").collect()
     }

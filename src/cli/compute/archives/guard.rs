@@ -72,25 +72,25 @@ impl Secrets {
 pub(super) fn shared_address(facts: &Facts, server: &Server) -> Option<IpAddr> {
     placement::addresses_of(server)
         .into_iter()
-        .find(|address| address.is_ipv4() && facts.card_with(*address).is_some())
+        .find(|address| address.is_ipv4() && facts.nic_with(*address).is_some())
 }
 
 fn guard_script(facts: &Facts, server: &Server, waves: &[Vec<String>]) -> String {
     let address = shared_address(facts, server);
-    let card = address.and_then(|address| facts.card_with(address)).unwrap_or_default();
-    let mut other_cards =
-        Vec::from_iter(placement::addresses_of(server).into_iter().filter_map(|held| facts.card_with(held)));
-    other_cards.retain(|other| *other != card);
-    other_cards.dedup();
+    let nic = address.and_then(|address| facts.nic_with(address)).unwrap_or_default();
+    let mut other_nics =
+        Vec::from_iter(placement::addresses_of(server).into_iter().filter_map(|held| facts.nic_with(held)));
+    other_nics.retain(|other| *other != nic);
+    other_nics.dedup();
     let gateway =
-        facts.default_route.as_ref().filter(|(name, _)| name == card).and_then(|(_, gateway)| *gateway);
+        facts.default_route.as_ref().filter(|(name, _)| name == nic).and_then(|(_, gateway)| *gateway);
     let text = |address: Option<IpAddr>| address.map(|address| address.to_string()).unwrap_or_default();
     let secrets = Secrets::of(server);
     let variables = [
         ("waves", Vec::from_iter(waves.iter().map(|wave| wave.join(" "))).join("\n")),
-        ("card", card.to_owned()),
+        ("card", nic.to_owned()),
         ("address", text(address)),
-        ("other_cards", other_cards.join(" ")),
+        ("other_cards", other_nics.join(" ")),
         ("gateway", text(gateway)),
         ("spare_mac", secrets.spare_mac.to_string()),
         ("bell", secrets.signal_address.to_string()),

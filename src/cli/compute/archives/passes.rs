@@ -284,7 +284,7 @@ pub(super) fn start_if_alone(arguments: &Import, server: &Server, source: &Sourc
     let name = plain(&server.name);
     let old = source.old.name();
     let has_address =
-        placement::addresses_of(server).iter().any(|address| source.facts.card_with(*address).is_some());
+        placement::addresses_of(server).iter().any(|address| source.facts.nic_with(*address).is_some());
     if arguments.no_start || (source.facts.sip.is_none() && !has_address) {
         return start(arguments, &server.name);
     }

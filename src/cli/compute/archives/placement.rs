@@ -132,6 +132,6 @@ pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
 
 /// The primary address is the first.
 pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
-    let all = server.nics.iter().flat_map(|card| &card.addresses);
+    let all = server.nics.iter().flat_map(|nic| &nic.addresses);
     all.filter_map(|held| held.address.split('/').next()?.parse().ok()).collect()
 }

@@ -103,7 +103,7 @@ impl Survey {
     /// Names the addresses that the server does not have.
     pub(super) fn add_addresses(&mut self, facts: &Facts, of_server: &[IpAddr]) {
         let lost = facts.addresses.iter().filter(|(_, address)| !of_server.contains(address));
-        let lost = Vec::from_iter(lost.map(|(card, address)| format!("{address} on {card}")));
+        let lost = Vec::from_iter(lost.map(|(nic, address)| format!("{address} on {nic}")));
         if !lost.is_empty() {
             let advice = "`palisade server address add` gives it further ones";
             self.warnings.push(format!("the server does not get {}; {advice}", some_of(&lost)));

@@ -4,9 +4,9 @@ use std::io;
 
 use log_format::event::Nic;
 
-use super::cards::{self, FoundSettings};
+use super::nics::{self, FoundSettings};
 use super::{Entry, Adaptation, PROXMOX_SETTINGS, unit_settings, words_of};
-use crate::card_names::{FormerCard, GUEST_FILE};
+use crate::nic_names::{FormerNic, GUEST_FILE};
 
 const HEADING: &str =
     "# The names that the interfaces get at a start, each with the addresses that it had.\n";
@@ -38,13 +38,13 @@ pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     if files.entry(GUEST_FILE) == Entry::Missing {
         let mut lines = proxmox_lines(&files.read_text(PROXMOX_SETTINGS));
         lines +=
-            &lines_of(cards::settings_files(files).iter().map(|path| (path.as_str(), files.read_text(path))));
-        if !FormerCard::parse_all(&lines).is_empty() {
+            &lines_of(nics::settings_files(files).iter().map(|path| (path.as_str(), files.read_text(path))));
+        if !FormerNic::parse_all(&lines).is_empty() {
             files.write(GUEST_FILE, &Entry::text(format!("{HEADING}{lines}")), 0o644)?;
         }
     }
-    let cards = FormerCard::parse_all(&files.read_text(GUEST_FILE));
-    if let Some(primary) = cards.first().filter(|card| card.name != Nic::name_of(0)) {
+    let nics = FormerNic::parse_all(&files.read_text(GUEST_FILE));
+    if let Some(primary) = nics.first().filter(|nic| nic.name != Nic::name_of(0)) {
         adaptation.note(GUEST_FILE, &format!("added, so that the interface keeps its name {}", primary.name));
     }
     Ok(())
@@ -53,8 +53,8 @@ pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
 /// The first card of a container of Proxmox. Sections are snapshots.
 fn proxmox_lines(settings: &str) -> String {
     let mut lines = settings.lines().take_while(|line| !line.starts_with('['));
-    let card = lines.find_map(|line| line.strip_prefix("net0:")).unwrap_or_default();
-    let name = card.trim().split(',').find_map(|part| part.strip_prefix("name="));
+    let nic = lines.find_map(|line| line.strip_prefix("net0:")).unwrap_or_default();
+    let name = nic.trim().split(',').find_map(|part| part.strip_prefix("name="));
     name.map(|name| format!("{name}\n")).unwrap_or_default()
 }
 
@@ -85,7 +85,7 @@ fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
 }
 
 fn sections_of(path: &str, text: &str) -> Vec<Section> {
-    if path.starts_with(cards::INTERFACES) {
+    if path.starts_with(nics::INTERFACES) {
         return ifupdown_sections(text);
     } else if path.ends_with(".yaml") {
         return netplan_sections(text);

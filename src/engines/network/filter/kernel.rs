@@ -7,7 +7,7 @@ use engine_protocol::Isolation;
 use log_format::event::Problem;
 
 use super::bandwidth;
-use super::rules::{self, CardId, ISOLATION_CHAIN, PortRules, Table};
+use super::rules::{self, NicId, ISOLATION_CHAIN, PortRules, Table};
 use crate::network::netlink::{self, Link};
 use crate::network::nftables::{self, Chain};
 use crate::network::ports;
@@ -71,11 +71,11 @@ impl Kernel {
 
     /// Removes the chains, sets and queues of all other cards whose ports have gone. A port that
     /// still exists keeps its rules, whatever has become of its server.
-    pub(crate) fn remove_others(&self, wanted: &BTreeSet<CardId>) -> Result<(), Problem> {
+    pub(crate) fn remove_others(&self, wanted: &BTreeSet<NicId>) -> Result<(), Problem> {
         let exists = |port: &str| ports::named(&self.links, port).is_some();
-        let mut others: BTreeMap<CardId, Vec<String>> = BTreeMap::new();
+        let mut others: BTreeMap<NicId, Vec<String>> = BTreeMap::new();
         for name in self.chains.keys() {
-            if let Some(id) = CardId::of_chain(name).filter(|id| !wanted.contains(id)) {
+            if let Some(id) = NicId::of_chain(name).filter(|id| !wanted.contains(id)) {
                 others.entry(id).or_default().push(name.clone());
             }
         }
@@ -83,7 +83,7 @@ impl Kernel {
         nftables::run(&String::from_iter(
             others.iter().map(|(id, chains)| rules::removal(&self.table, id, chains)),
         ))?;
-        let queues: BTreeSet<_> = wanted.iter().map(CardId::queue).collect();
+        let queues: BTreeSet<_> = wanted.iter().map(NicId::queue).collect();
         let is_left = |link: &&Link| {
             bandwidth::port_of(link, &self.table).is_some_and(|port| !exists(port))
                 && !queues.contains(&link.name)

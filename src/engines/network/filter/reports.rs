@@ -8,8 +8,8 @@ use std::path::Path;
 use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered};
 
 use super::access::Access;
-use super::rules::{CardId, KINDS, Table};
-use super::settings::{Card, Settings};
+use super::rules::{NicId, KINDS, Table};
+use super::settings::{FilteredNic, Settings};
 use crate::network::nftables;
 
 /// The cards whose filters have met something. Reading it spares the sets of all others.
@@ -36,20 +36,20 @@ impl<'a> Noticed<'a> {
         access: &Access<'_>,
     ) -> io::Result<Vec<Filtered>> {
         let mut met = BTreeSet::new();
-        for card in &settings.cards {
-            let id = CardId::of(folder, card.number);
+        for nic in &settings.nics {
+            let id = NicId::of(folder, nic.number);
             if self.keys.contains(&id.key()) {
                 met.extend(
-                    self.of_card(&id, access)?
+                    self.of_nic(&id, access)?
                         .into_iter()
-                        .filter(|packet| still_counts(*packet, card, settings, access)),
+                        .filter(|packet| still_counts(*packet, nic, settings, access)),
                 );
             }
         }
         Ok(some_of_each_kind(&met))
     }
 
-    fn of_card(&self, id: &CardId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
+    fn of_nic(&self, id: &NicId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
         type Parse = fn(&[u8]) -> Option<Filtered>;
         let sets: [(&str, Parse); 7] = [
             ("kinds", |key| Some(KINDS.get(usize::try_from(mark(key)?).ok()?)?.1)),
@@ -76,12 +76,12 @@ impl<'a> Noticed<'a> {
     }
 }
 
-fn still_counts(packet: Filtered, card: &Card, settings: &Settings, access: &Access<'_>) -> bool {
+fn still_counts(packet: Filtered, nic: &FilteredNic, settings: &Settings, access: &Access<'_>) -> bool {
     let is_watched = settings.mode != AddressFilter::Off;
     match packet {
-        Filtered::Mac(mac) => is_watched && !settings.macs(card).contains(&mac),
+        Filtered::Mac(mac) => is_watched && !settings.macs(nic).contains(&mac),
         Filtered::Address(source) => {
-            is_watched && !settings.sources(card).iter().any(|own| own.contains(&source))
+            is_watched && !settings.sources(nic).iter().any(|own| own.contains(&source))
         }
         Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_watched,
         Filtered::PeerPort(port) | Filtered::ConsolePort(port) => access.closed_ports().contains(&port),

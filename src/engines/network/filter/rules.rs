@@ -17,7 +17,7 @@ use log_format::event::{AddressFilter, Filtered, InboundPorts, Mac, PacketsFilte
 use self::fast_path::{Family, number};
 use self::inbound::Additions;
 use super::access::Access;
-use super::settings::{Card, Settings};
+use super::settings::{FilteredNic, Settings};
 use crate::network::sip::private_link::LINK_MAC;
 use crate::network::sip::route::{SOURCES_V4, SOURCES_V6};
 
@@ -33,7 +33,7 @@ const DIALOGS: (usize, &str) = (1_024, "1m");
 /// How long a kind of packet is reported after it was last met.
 const REPORTED_FOR: &str = "1h";
 /// The most cards of a host that are reported at once.
-const MAX_NOTICED_CARDS: usize = 8_192;
+const MAX_NOTICED_NICS: usize = 8_192;
 /// The kinds of packets without a value. A card's set `kinds` holds their places in this list.
 pub(super) const KINDS: [(&str, Filtered); 3] = [
     ("$DHCP", Filtered::DhcpAnswer),
@@ -64,9 +64,9 @@ pub(crate) struct Table {
 
 /// Names the chains and sets of one card: twelve hexadecimal digits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct CardId(String);
+pub(crate) struct NicId(String);
 
-impl CardId {
+impl NicId {
     /// `folder` is that of the card's server.
     pub(crate) fn of(folder: &Path, number: u8) -> Self {
         Self(digest(&format!("{}/{number}", folder.display())))
@@ -95,8 +95,8 @@ impl CardId {
 /// The rules of one card, for whichever port it has.
 pub(crate) struct PortRules {
     pub(super) table: String,
-    pub(super) id: CardId,
-    pub(crate) card: Card,
+    pub(super) id: NicId,
+    pub(crate) nic: FilteredNic,
     pub(super) mbps: Option<u32>,
     /// Whether the port must not be used without these rules.
     pub(super) is_needed: bool,
@@ -112,28 +112,28 @@ pub(crate) struct PortRules {
 impl PortRules {
     pub(crate) fn new(
         table: &Table,
-        id: CardId,
-        card: &Card,
+        id: NicId,
+        nic: &FilteredNic,
         settings: &Settings,
         access: &Access<'_>,
     ) -> Self {
         let (to_trunks, trunk_chains) = match (settings.trunks, &settings.tolls[..]) {
             (Trunks::Off, _) => ("jump $ID_trunks", trunks::declarations()),
             (Trunks::On, []) => ("", String::new()),
-            (Trunks::On, _) => ("jump $ID_tolls", trunks::toll_declarations(settings, card)),
+            (Trunks::On, _) => ("jump $ID_tolls", trunks::toll_declarations(settings, nic)),
         };
         let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
         let mut words = vec![
-            ("$FAST_PATH", fast_path::sent(card, access).join("\n")),
+            ("$FAST_PATH", fast_path::sent(nic, access).join("\n")),
             ("$PASS", pass),
             ("$SHARED_SETS", shared_sets(&Default::default())),
             ("$KEY", id.key().to_string()),
             ("$TO_TRUNKS", to_trunks.to_owned()),
         ];
-        words.extend(source_words(card, settings));
+        words.extend(source_words(nic, settings));
         words.extend(access_words(settings.mode, access));
         let with = |inbound: Additions, fallback: Option<Box<Self>>| {
-            let received = received_chain(card, settings, access, &inbound);
+            let received = received_chain(nic, settings, access, &inbound);
             let received = if table.has_egress { received } else { None };
             let mut hooked = vec![id.name("sent")];
             hooked.extend(received.as_ref().map(|_| id.name("received")));
@@ -147,7 +147,7 @@ impl PortRules {
             Self {
                 table: table.name.clone(),
                 id: id.clone(),
-                card: card.clone(),
+                nic: nic.clone(),
                 mbps: settings.mbps,
                 is_needed: settings.needs_rules(),
                 hooked,
@@ -189,7 +189,7 @@ impl PortRules {
 
 /// The chain for what a guest receives; `None` if it would have no rule.
 fn received_chain(
-    card: &Card,
+    nic: &FilteredNic,
     settings: &Settings,
     access: &Access<'_>,
     inbound: &Additions,
@@ -197,7 +197,7 @@ fn received_chain(
     let callers = Family::BOTH.map(|family| fast_path::received(family, access)).concat();
     let mut rules = Vec::from_iter(callers.iter().map(String::as_str));
     rules.extend(inbound.calls);
-    rules.extend(settings.has_no_ipv6(card).then_some(NO_ADVERTISEMENTS));
+    rules.extend(settings.has_no_ipv6(nic).then_some(NO_ADVERTISEMENTS));
     let own_link = format!("@ll,48,48 0x{}", raw_mac(LINK_MAC));
     let checks = [
         format!("ip saddr {SOURCES_V4} {own_link} accept"),
@@ -213,7 +213,7 @@ fn received_chain(
 }
 
 /// The commands that remove a card's chains, which the kernel has listed, and its sets.
-pub(super) fn removal(table: &str, id: &CardId, chains: &[String]) -> String {
+pub(super) fn removal(table: &str, id: &NicId, chains: &[String]) -> String {
     let sets = template_lines().filter_map(|line| line.trim().strip_prefix("set "));
     // Adding a set first lets its deletion succeed if there is none.
     let added: Vec<_> = sets.map(|set| format!("add set netdev $TABLE {set}")).collect();
@@ -223,7 +223,7 @@ pub(super) fn removal(table: &str, id: &CardId, chains: &[String]) -> String {
 }
 
 /// The commands that let a card send INVITEs to these URIs for another minute.
-pub(crate) fn sparing(table: &Table, id: &CardId, uris: &[String]) -> String {
+pub(crate) fn sparing(table: &Table, id: &NicId, uris: &[String]) -> String {
     let keys = list(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
     // An element that exists would keep its time, and only one that exists can be deleted.
     let line = |verb| format!("{verb} element netdev {} {} {keys}", table.name, id.name("dialogs"));
@@ -260,7 +260,7 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
 /// Declares the shared sets, with these elements in the order of [`SHARED_SETS`].
 fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
     let mut lines =
-        vec![format!("set noticed {{ type mark; {} }}", timed((MAX_NOTICED_CARDS, REPORTED_FOR)))];
+        vec![format!("set noticed {{ type mark; {} }}", timed((MAX_NOTICED_NICS, REPORTED_FOR)))];
     for ((name, kind), elements) in SHARED_SETS.iter().zip(elements) {
         let elements = elements.as_ref().map(|list| format!("elements = {list};")).unwrap_or_default();
         lines.push(format!("set {name} {{ type {kind}; {elements} }}"));
@@ -269,14 +269,14 @@ fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
 }
 
 /// The words of the template that say what the card may send.
-fn source_words(card: &Card, settings: &Settings) -> Vec<(&'static str, String)> {
-    let sources = settings.sources(card);
+fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
+    let sources = settings.sources(nic);
     let of = |family: Family| sources.iter().filter(move |range| family.has(**range));
     let raw_range = |range: &IpNet| match (raw_address(range.network()), raw_address(range.broadcast())) {
         (first, last) if first == last => first,
         (first, last) => format!("{first}-{last}"),
     };
-    let macs = settings.macs(card).into_iter().map(|mac| format!("0x{}", raw_mac(mac)));
+    let macs = settings.macs(nic).into_iter().map(|mac| format!("0x{}", raw_mac(mac)));
     vec![
         ("$MACS", list(macs).unwrap_or_default()),
         ("$NOT_OWN4", list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |own| format!("!= {own}"))),
@@ -301,7 +301,7 @@ fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, 
 }
 
 /// Replaces the words in their order, and then those that are the same for all settings.
-fn fill(template: &str, table: &str, id: &CardId, mut words: Vec<(&'static str, String)>) -> String {
+fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, String)>) -> String {
     words.extend(KINDS.iter().enumerate().map(|(index, (word, _))| (*word, index.to_string())));
     words.extend(inbound::fixed_words());
     words.extend([

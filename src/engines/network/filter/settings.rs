@@ -33,7 +33,8 @@ pub(crate) struct Settings {
     /// The limit of each card and direction, in Mbit/s.
     pub(super) mbps: Option<u32>,
     /// The cards that have a bridge, in order.
-    pub(crate) cards: Vec<Card>,
+    #[serde(rename = "cards")]
+    pub(crate) nics: Vec<FilteredNic>,
     /// The addresses that a container is about to lose, or that a machine gets at its next start.
     more_addresses: Vec<IpNet>,
 }
@@ -47,7 +48,7 @@ pub(super) struct TollPrefix {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Card {
+pub(crate) struct FilteredNic {
     pub(crate) number: u8,
     pub(crate) bridge: String,
     pub(crate) vlan: Option<u16>,
@@ -63,9 +64,9 @@ pub(crate) struct Card {
 impl Settings {
     /// The settings of a server that is about to start.
     pub(crate) fn of(definition: &RunConfig) -> Self {
-        let card = |first: &NicConfig| {
+        let nic = |first: &NicConfig| {
             let own = definition.addresses().filter(|own| own.number == first.number);
-            Some(Card {
+            Some(FilteredNic {
                 number: first.number,
                 bridge: first.bridge.clone()?,
                 vlan: first.vlan,
@@ -85,7 +86,7 @@ impl Settings {
             tolls,
             emergency_numbers,
             ports: ServerOption::ports(options).cloned().unwrap_or_default(),
-            cards: definition.cards().filter_map(card).collect(),
+            nics: definition.nics().filter_map(nic).collect(),
             more_addresses: Vec::new(),
         }
     }
@@ -94,25 +95,25 @@ impl Settings {
     /// addresses until this is applied a second time.
     pub(crate) fn following(&self, definition: &RunConfig) -> Self {
         let mut new = Self::of(definition);
-        let other_cards = match definition.engine {
-            EngineKind::Qemu => std::mem::replace(&mut new.cards, self.cards.clone()),
-            EngineKind::Lxc => self.cards.clone(),
+        let other_nics = match definition.engine {
+            EngineKind::Qemu => std::mem::replace(&mut new.nics, self.nics.clone()),
+            EngineKind::Lxc => self.nics.clone(),
         };
-        for card in &mut new.cards {
-            let Some(old) = self.cards.iter().find(|old| old.number == card.number) else { continue };
-            (card.mac, card.former_macs) = (old.mac, old.former_macs.clone());
-            if old.bridge != card.bridge {
-                card.change_mac(card.next_mac);
+        for nic in &mut new.nics {
+            let Some(old) = self.nics.iter().find(|old| old.number == nic.number) else { continue };
+            (nic.mac, nic.former_macs) = (old.mac, old.former_macs.clone());
+            if old.bridge != nic.bridge {
+                nic.change_mac(nic.next_mac);
             }
         }
-        let others = other_cards.into_iter().flat_map(|card| card.addresses);
+        let others = other_nics.into_iter().flat_map(|nic| nic.addresses);
         new.more_addresses = others.filter(|other| new.addresses().all(|own| own != *other)).collect();
         new
     }
 
     /// Lets the primary card send with this MAC address too. Once the card has it, with no other.
     pub(crate) fn with_mac(mut self, mac: Mac, is_given: bool) -> Self {
-        if let Some(primary) = self.cards.first_mut() {
+        if let Some(primary) = self.nics.first_mut() {
             primary.next_mac = mac;
             if is_given {
                 primary.change_mac(mac);
@@ -123,7 +124,7 @@ impl Settings {
 
     /// Whether the server must not run without its rules.
     pub(crate) fn needs_rules(&self) -> bool {
-        !self.cards.is_empty()
+        !self.nics.is_empty()
             && (self.mode == AddressFilter::On
                 || self.mbps.is_some()
                 || self.trunks == Trunks::Off
@@ -132,52 +133,52 @@ impl Settings {
 
     /// Whether a rule closes any port. A server runs also if such rules cannot be loaded.
     pub(crate) fn has_port_rules(&self) -> bool {
-        !self.cards.is_empty() && self.ports != *InboundPorts::OPEN
+        !self.nics.is_empty() && self.ports != *InboundPorts::OPEN
     }
 
     /// Whether the filter would drop every IPv6 address that a card could take from a router.
-    pub(super) fn has_no_ipv6(&self, card: &Card) -> bool {
+    pub(super) fn has_no_ipv6(&self, nic: &FilteredNic) -> bool {
         let is_global = |allowed: &AllowedAddress| matches!(allowed, AllowedAddress::Range(IpNet::V6(range)) if !range.addr().is_unicast_link_local());
         self.mode == AddressFilter::On
-            && card.addresses.iter().all(|own| own.addr().is_ipv4())
+            && nic.addresses.iter().all(|own| own.addr().is_ipv4())
             && !self.allowed.iter().any(is_global)
     }
 
     /// The addresses of all cards, with the prefixes of their networks.
     pub(super) fn addresses(&self) -> impl Iterator<Item = IpNet> {
-        self.cards.iter().flat_map(|card| &card.addresses).chain(&self.more_addresses).copied()
+        self.nics.iter().flat_map(|nic| &nic.addresses).chain(&self.more_addresses).copied()
     }
 
     /// The MAC addresses with which a card may send.
-    pub(super) fn macs(&self, card: &Card) -> BTreeSet<Mac> {
+    pub(super) fn macs(&self, nic: &FilteredNic) -> BTreeSet<Mac> {
         let allowed = self.allowed.iter().filter_map(|allowed| match allowed {
             AllowedAddress::Mac(mac) => Some(*mac),
             AllowedAddress::Range(_) => None,
         });
-        allowed.chain([card.mac, card.next_mac]).collect()
+        allowed.chain([nic.mac, nic.next_mac]).collect()
     }
 
     /// The IP addresses with which a card may send. They include those of the other cards, since
     /// Linux answers through its default route whichever card the request came by.
-    pub(super) fn sources(&self, card: &Card) -> Vec<IpNet> {
+    pub(super) fn sources(&self, nic: &FilteredNic) -> Vec<IpNet> {
         let mut sources: Vec<_> = self.addresses().map(|own| IpNet::from(own.addr())).collect();
         sources.extend(self.allowed.iter().filter_map(|allowed| match allowed {
             AllowedAddress::Range(range) => Some(range.trunc()),
             AllowedAddress::Mac(_) => None,
         }));
         let mut prefixes = vec![LINK_LOCAL];
-        prefixes.extend(card.addresses.iter().filter_map(|own| match own {
+        prefixes.extend(nic.addresses.iter().filter_map(|own| match own {
             IpNet::V6(own) if own.prefix_len() == AUTOCONFIGURED_PREFIX_LEN => Some(own.network()),
             IpNet::V4(_) | IpNet::V6(_) => None,
         }));
-        for mac in self.macs(card).iter().chain(&card.former_macs) {
+        for mac in self.macs(nic).iter().chain(&nic.former_macs) {
             sources.extend(prefixes.iter().map(|prefix| IpNet::from(derived_address(*prefix, *mac))));
         }
         IpNet::aggregate(&sources)
     }
 }
 
-impl Card {
+impl FilteredNic {
     fn change_mac(&mut self, mac: Mac) {
         if mac != self.mac && !self.former_macs.contains(&self.mac) {
             // The first one stays, since the link-local address mostly stems from the start.

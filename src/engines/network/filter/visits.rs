@@ -9,7 +9,7 @@ use engine_protocol::{PortVisit, PortVisits};
 
 use super::reports::{address, mark};
 use super::rules::inbound::{BARRED_SECONDS, BEGUN, BEGUN_DAYS, MAX_BARRED, MAX_SERVED, PARTIAL};
-use super::rules::{CardId, Table};
+use super::rules::{NicId, Table};
 use super::settings::Settings;
 use crate::network::nftables;
 
@@ -39,8 +39,8 @@ const RECORDS: [Record; 3] = [
 /// The visits to the server with this folder; `None` if a card has no record of them.
 pub(crate) fn read(table: &Table, folder: &Path, settings: &Settings) -> io::Result<Option<PortVisits>> {
     let mut found = PortVisits { watched_seconds: PortVisits::KEPT_SECONDS, ..PortVisits::default() };
-    for card in &settings.cards {
-        let id = CardId::of(folder, card.number);
+    for nic in &settings.nics {
+        let id = NicId::of(folder, nic.number);
         let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
         let notes = elements("notes")?;
         let note = |wanted| notes.iter().find(|(key, _)| mark(key) == Some(wanted));

@@ -10,7 +10,7 @@ use engine_protocol::{Routing, tunnel_address, tunnel_number};
 use log_format::event::{Mac, NetworkRouting, Problem};
 use log_format::ids::HostId;
 
-use crate::card_names::CardNames;
+use crate::nic_names::NicNames;
 use crate::context::CallContext;
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -227,11 +227,11 @@ pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
 
 /// Gives both ends of the cards of the container with this process the MTU of their bridges.
 pub(crate) fn follow_mtu(files: PortFiles<'_>, process: &OwnedFd, links: &[Link]) -> Result<(), Problem> {
-    for card in files.settings().into_iter().flat_map(|settings| settings.cards) {
-        let Some(port) = files.port(card.number, links) else { continue };
+    for nic in files.settings().into_iter().flat_map(|settings| settings.nics) {
+        let Some(port) = files.port(nic.number, links) else { continue };
         let Some(mtu) = missed_mtu(port, links) else { continue };
         let set = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
-        let name = CardNames::read(files.0).name_of(card.number);
+        let name = NicNames::read(files.0).name_of(nic.number);
         let _the_guest_may_have_renamed_it = wake::inside(process, || set(&name));
         set(&port.name)?;
     }

@@ -61,13 +61,13 @@ pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<Owne
 
 /// Lets the calling thread's namespace ask a server that is on no bridge, and has its port there.
 /// The namespace stands in for the gateway.
-pub(crate) fn open_isolated(port: &str, card: &NicConfig) -> Result<(), Problem> {
+pub(crate) fn open_isolated(port: &str, nic: &NicConfig) -> Result<(), Problem> {
     let mut lines = source_lines(allow_ipv6());
     lines.push(format!("link set dev {port} up"));
-    lines.push(format!("route replace {} dev {port}", card.address.addr()));
+    lines.push(format!("route replace {} dev {port}", nic.address.addr()));
     batch("ip", &lines)?;
-    let _has_none_yet = ip(&format!("address flush dev {port} to {}", card.gateway));
-    add_gateway_address(port, card)
+    let _has_none_yet = ip(&format!("address flush dev {port} to {}", nic.gateway));
+    add_gateway_address(port, nic)
 }
 
 /// The host's end of the link to a port. A former link may linger beside it.

@@ -73,15 +73,15 @@ struct ServerPort {
 
 impl Service {
     /// The phones' way to a running server, also in a test boot. The first call of a run makes it.
-    pub(in crate::service) fn route_to(&self, server: ServerId, card: &NicConfig) -> Result<SipRoute, Problem> {
+    pub(in crate::service) fn route_to(&self, server: ServerId, nic: &NicConfig) -> Result<SipRoute, Problem> {
         let server_dir = self.server_dirs.of(server);
         let main = guest(&server_dir).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
-        if card.bridge.is_some() {
+        if nic.bridge.is_some() {
             self.require_lease(server)?;
         }
-        let link = self.private_links.of(server, main.engine, main.identity.0, card);
-        let network = link.open(&server_dir, card)?;
-        Ok(SipRoute::from_outside(network, card.address.addr(), link.next_rotation()))
+        let link = self.private_links.of(server, main.engine, main.identity.0, nic);
+        let network = link.open(&server_dir, nic)?;
+        Ok(SipRoute::from_outside(network, nic.address.addr(), link.next_rotation()))
     }
 
     /// A container may get another port or MAC address while it runs.
@@ -102,9 +102,9 @@ impl Service {
 
 impl PrivateLinks {
     /// The link to a card in the run with this PID. It may have yet to be opened.
-    pub(super) fn of(&self, server: ServerId, engine: EngineKind, run: u32, card: &NicConfig) -> Arc<Link> {
-        let gateway = (engine == EngineKind::Qemu).then_some(card.gateway);
-        let key = Key { run, mac: card.mac, gateway, is_isolated: card.bridge.is_none() };
+    pub(super) fn of(&self, server: ServerId, engine: EngineKind, run: u32, nic: &NicConfig) -> Arc<Link> {
+        let gateway = (engine == EngineKind::Qemu).then_some(nic.gateway);
+        let key = Key { run, mac: nic.mac, gateway, is_isolated: nic.bridge.is_none() };
         let mut links = held(&self.0);
         if let Some(link) = links.get(&server).filter(|link| link.key == key && !link.is_retry_due()) {
             return Arc::clone(link);
@@ -146,47 +146,47 @@ impl Link {
     }
 
     /// Makes the link, or waits for the thread that does. Returns its network namespace.
-    pub(super) fn open(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
+    pub(super) fn open(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
         let warn = |problem: &Problem| tracing::warn!("vps" = %server_dir.server, "cannot ask a server through its port: {problem}");
-        let made = self.made.get_or_init(|| self.make(server_dir, card).inspect_err(warn));
+        let made = self.made.get_or_init(|| self.make(server_dir, nic).inspect_err(warn));
         made.as_ref().map(|made| Arc::clone(&made.network)).map_err(Problem::clone)
     }
 
-    fn make(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<LinkNamespace, Problem> {
+    fn make(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
         let guest = guest(server_dir).ok_or_else(has_ended)?;
         if self.key.is_isolated {
             // Any other server has its port among the host's own interfaces.
             if !is_test_boot(server_dir) {
                 return Err(has_ended());
             }
-            return Ok(LinkNamespace { network: Arc::new(guest.open_isolated_network(card)?), end: None });
+            return Ok(LinkNamespace { network: Arc::new(guest.open_isolated_network(nic)?), end: None });
         }
-        let end = ServerPort::of(guest.as_ref(), card.mac)?;
+        let end = ServerPort::of(guest.as_ref(), nic.mac)?;
         let network = private_link::make(&end.port_name, end.mac, self.key.gateway)?;
         Ok(LinkNamespace { network: Arc::new(network), end: Some(end) })
     }
 
     /// The ways to a port of the server with this main process; `None` if there is none.
-    pub(super) fn target(&self, process: &Arc<OwnedFd>, card: &NicConfig, port: u16) -> Option<Target> {
+    pub(super) fn target(&self, process: &Arc<OwnedFd>, nic: &NicConfig, port: u16) -> Option<Target> {
         let network = self.made.get().and_then(|made| made.as_ref().ok()).map(|made| &made.network);
-        let to = card.address.addr();
+        let to = nic.address.addr();
         let rotation = self.next_rotation();
         let leg = |route, from_port| Leg { route, from_port, to_port: port };
         let nearby = match self.key.gateway {
             Some(from) => {
                 leg(SipRoute { network: Arc::clone(network?), from, to }, private_link::gateway_port(rotation))
             }
-            None => leg(route_inside(process, Some(card)), 0),
+            None => leg(route_inside(process, Some(nic)), 0),
         };
         let outside = network
-            .filter(|_| !self.is_paused(process, card))
+            .filter(|_| !self.is_paused(process, nic))
             .map(|network| leg(SipRoute::from_outside(Arc::clone(network), to, rotation), 0));
         Some(Target { outside, nearby: Some(nearby) })
     }
 
-    fn is_paused(&self, process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
+    fn is_paused(&self, process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
         let mut paused_at = held(&self.paused_at);
-        paused_at.take_if(|at| PAUSE_WITHOUT_GATEWAY <= at.elapsed() || !misses_gateway(process, card));
+        paused_at.take_if(|at| PAUSE_WITHOUT_GATEWAY <= at.elapsed() || !misses_gateway(process, nic));
         paused_at.is_some()
     }
 

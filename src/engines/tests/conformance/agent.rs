@@ -84,9 +84,9 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
 
 fn a_routed_address_is_served_too(host: &Host) {
     let mut definition = host.definition(4);
-    let card = definition.card.as_mut().unwrap();
-    (card.address, card.gateway) = ("203.0.113.0/32".parse().unwrap(), [169, 254, 1, 1].into());
-    card.bridge = Some("br8".to_owned());
+    let nic = definition.nic.as_mut().unwrap();
+    (nic.address, nic.gateway) = ("203.0.113.0/32".parse().unwrap(), [169, 254, 1, 1].into());
+    nic.bridge = Some("br8".to_owned());
     host.ok(make(fence(4), image(&host.scratch.0), None));
     host.ok(EngineRequest::Start(fence(4), definition));
     wait_until("the agent answers", || host.open(script(4, "true")).is_ok());

@@ -16,23 +16,23 @@ fn ip(host: &Host, lines: &str) {
     lines.split("; ").for_each(|line| drop(host.run(&format!("ip {line}"))));
 }
 
-fn with_card(host: &Host, number: u8, edit: impl FnOnce(&mut NicConfig)) -> RunConfig {
+fn with_nic(host: &Host, number: u8, edit: impl FnOnce(&mut NicConfig)) -> RunConfig {
     let mut definition = host.definition(number);
-    edit(definition.card.as_mut().unwrap());
+    edit(definition.nic.as_mut().unwrap());
     definition
 }
 
 /// A start in the network 10.NETWORK.0.0/24.
 fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> EngineRequest {
-    let definition = with_card(host, number, |card| {
-        card.address = format!("10.{network}.0.{number}/24").parse().unwrap();
-        (card.gateway, card.bridge) = ([10, network, 0, 254].into(), Some(bridge.to_owned()));
+    let definition = with_nic(host, number, |nic| {
+        nic.address = format!("10.{network}.0.{number}/24").parse().unwrap();
+        (nic.gateway, nic.bridge) = ([10, network, 0, 254].into(), Some(bridge.to_owned()));
     });
     EngineRequest::Start(fence(number), definition)
 }
 
 fn awaiting(host: &Host, number: u8) -> EngineRequest {
-    EngineRequest::Start(fence(number), with_card(host, number, |card| card.awaits_bridge = true))
+    EngineRequest::Start(fence(number), with_nic(host, number, |nic| nic.awaits_bridge = true))
 }
 
 fn addresses(host: &Host, bridge: &str) -> Vec<String> {
@@ -219,14 +219,14 @@ fn leave_the_bridge_alone(kind: StoreKind) {
     let host = host_with(kind, 1);
     let make_bridge = "link add br9 up type bridge; link set lan master br9 up";
     ip(&host, "link add lan address fc:ff:00:00:00:01 mtu 9000 type veth peer name wire");
-    let is_as_its_card = || {
+    let is_as_its_nic = || {
         let shown = host.run("ip link show br9");
         assert!(shown.contains("mtu 9000") && shown.contains("ether fc:ff:00:00:00:01"), "{shown}");
     };
     for _started_then_plugged_in_again in 0..2 {
         ip(&host, make_bridge);
         host.ok(awaiting(&host, 1));
-        is_as_its_card();
+        is_as_its_nic();
         // As the port of a machine that an earlier version has started.
         let port = port_of(&host, "br9");
         ip(&host, &format!("link delete br9; link set {port} address 02:00:00:00:00:01 mtu 1500"));
@@ -234,5 +234,5 @@ fn leave_the_bridge_alone(kind: StoreKind) {
     ip(&host, make_bridge);
     host.ok(awaiting(&host, 1));
     host.stop(1, 0);
-    is_as_its_card();
+    is_as_its_nic();
 }

@@ -302,7 +302,7 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     let before = over_ssh(&host, "10.9.0.1", unchanging);
     assert!(host.stop(1, 300).unwrap().is_graceful);
     definition.name = "renamed".to_owned();
-    definition.card.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
+    definition.nic.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
     host.ok(EngineRequest::Start(fence(1), definition));
     assert_eq!(
         over_ssh(&host, "10.9.0.77", &format!("hostname; {unchanging}")),

@@ -80,9 +80,9 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
     let host = Host::new(StoreKind::Btrfs);
     for (number, address, gateway) in [(1, "10.9.0.1", "10.9.0.254"), (2, "fd09::2", "fd09::fe")] {
         let mut definition = host.definition(number);
-        let card = definition.card.as_mut().unwrap();
-        card.address = format!("{address}/24").parse().unwrap();
-        (card.gateway, card.bridge) = (gateway.parse().unwrap(), Some(format!("br{number}")));
+        let nic = definition.nic.as_mut().unwrap();
+        nic.address = format!("{address}/24").parse().unwrap();
+        (nic.gateway, nic.bridge) = (gateway.parse().unwrap(), Some(format!("br{number}")));
         host.ok(make_template(fence(number), "busybox"));
         host.ok(EngineRequest::Start(fence(number), definition.clone()));
         wait_until("it answers", || host.reaches(address));

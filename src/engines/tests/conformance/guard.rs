@@ -44,7 +44,7 @@ impl Lab {
         }
         outside.run("ip route add 10.9.0.0/24 via 192.168.7.1");
         let mut definition = in_mode(&host, 1, AddressFilter::On);
-        for address in definition.card.iter_mut().chain(&mut definition.more_addresses) {
+        for address in definition.nic.iter_mut().chain(&mut definition.more_addresses) {
             *address = NicConfig { has_nat: true, ..address.clone() };
         }
         host.ok(make_template(fence(1), "busybox"));

@@ -143,7 +143,7 @@ fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
         )
     };
     host.shell(1, "echo '192.0.2.8 trunk' >>/etc/hosts");
-    definition.card.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
+    definition.nic.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
     host.ok(EngineRequest::Reconfigure(fence(1), definition.clone()));
     let hosts = file(host, 1, "etc/hosts");
     assert!(
@@ -160,7 +160,7 @@ fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
     let resolved = "busybox ln -sf /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf";
     host.shell(1, &format!("echo mine >/etc/hostname; echo mine >/etc/localtime; {resolved}"));
     host.stop(1, 0);
-    let renamed = RunConfig { name: "renamed".into(), card: None, ..configured(host, 1, "10.9.0.55", "UTC") };
+    let renamed = RunConfig { name: "renamed".into(), nic: None, ..configured(host, 1, "10.9.0.55", "UTC") };
     host.ok(EngineRequest::Start(fence(1), renamed));
     assert_eq!(host.shell(1, "cat /etc/hostname /etc/localtime /etc/timezone"), "mine\nmine\nAsia/Tokyo\n");
     assert!(host.shell(1, "readlink /etc/resolv.conf").contains("stub"));

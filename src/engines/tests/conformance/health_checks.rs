@@ -24,8 +24,8 @@ pub(crate) fn check_health(host: &Host, health_checks: &[(u8, HealthProbe)]) -> 
     replies.into_iter().map(|(_, reply)| reply).collect()
 }
 
-pub(crate) fn sip(card: &NicConfig, port: u16) -> HealthProbe {
-    HealthProbe::Sip { card: Some(card.clone()), port }
+pub(crate) fn sip(nic: &NicConfig, port: u16) -> HealthProbe {
+    HealthProbe::Sip { nic: Some(nic.clone()), port }
 }
 
 /// Counts the packets from and to the ports 5060 to 5079 that cross a bridge, where a sensor is.
@@ -74,7 +74,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     host.ok(make_template(fence(1), "registrar"));
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.options.push(ServerOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
-    let (v4, v6) = (definition.card.clone().unwrap(), definition.more_addresses[0].clone());
+    let (v4, v6) = (definition.nic.clone().unwrap(), definition.more_addresses[0].clone());
     assert_eq!(check_health(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
     host.ok(EngineRequest::Start(fence(1), definition));
     count_on_bridge(&host);
@@ -97,7 +97,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
         ((1, sip(&v6, 5_074)), Answered),
         ((1, sip(&v4, 5_075)), Silent),
         ((1, sip(&foreign, 5_060)), Silent),
-        ((1, HealthProbe::Sip { card: None, port: 5_060 }), Answered),
+        ((1, HealthProbe::Sip { nic: None, port: 5_060 }), Answered),
         ((1, sip(&v4, 0)), Unknown),
         ((2, sip(&v4, 5_060)), Unknown),
     ];
@@ -119,7 +119,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     a_new_mac_address_is_followed(&host, &v4);
 }
 
-fn no_customer_pays_for_health_checks(host: &Host, card: &NicConfig) {
+fn no_customer_pays_for_health_checks(host: &Host, nic: &NicConfig) {
     let billed = || {
         let EngineResponse::Counters(all) = host.ok(EngineRequest::Counters(vec![server(1)])) else {
             panic!("another answer")
@@ -127,7 +127,7 @@ fn no_customer_pays_for_health_checks(host: &Host, card: &NicConfig) {
         all[0].1.received_bytes.unwrap() + all[0].1.sent_bytes.unwrap()
     };
     let before = billed();
-    assert_eq!(check_health(host, &vec![(1, sip(card, 5_060)); 100]), [Answered; 100]);
+    assert_eq!(check_health(host, &vec![(1, sip(nic, 5_060)); 100]), [Answered; 100]);
     // They have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
     assert!(billed() - before < 3_000);
     host.run("busybox ping -c 1 -s 5000 10.9.0.1");
@@ -135,7 +135,7 @@ fn no_customer_pays_for_health_checks(host: &Host, card: &NicConfig) {
 }
 
 /// fail2ban counts the requests of each address.
-fn the_sources_take_turns(host: &Host, card: &NicConfig) {
+fn the_sources_take_turns(host: &Host, nic: &NicConfig) {
     let socket = in_guest(host, 1, || UdpSocket::bind("0.0.0.0:5076").unwrap());
     let server = thread::spawn(move || {
         let mut sources = BTreeSet::new();
@@ -147,7 +147,7 @@ fn the_sources_take_turns(host: &Host, card: &NicConfig) {
             }
         }
     });
-    assert_eq!(check_health(host, &vec![(1, sip(card, 5_076)); 20]), [Answered; 20]);
+    assert_eq!(check_health(host, &vec![(1, sip(nic, 5_076)); 20]), [Answered; 20]);
     wait_until("twenty sources have asked", || server.is_finished());
 }
 
@@ -156,8 +156,8 @@ fn in_network(host: &Host, line: &str) -> String {
     host.run(&format!("nsenter --net=/proc/{}/ns/net {line}", host.init(1)))
 }
 
-fn a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(host: &Host, card: &NicConfig) {
-    let health_checks = [(1, sip(card, 5_060)), (1, sip(card, 5_075)), (1, HealthProbe::Gateway(card.clone()))];
+fn a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(host: &Host, nic: &NicConfig) {
+    let health_checks = [(1, sip(nic, 5_060)), (1, sip(nic, 5_075)), (1, HealthProbe::Gateway(nic.clone()))];
     assert_eq!(check_health(host, &health_checks), [Answered, Silent, Answered]);
     in_network(
         host,
@@ -173,9 +173,9 @@ fn a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(host: &Host, ca
     wait_until("it has its gateway again", || check_health(host, &health_checks) == [Answered, Silent, Answered]);
 }
 
-fn a_new_mac_address_is_followed(host: &Host, card: &NicConfig) {
+fn a_new_mac_address_is_followed(host: &Host, nic: &NicConfig) {
     host.ok(EngineRequest::SetMac(fence(1), mac(7)));
-    let changed = NicConfig { mac: mac(7), ..card.clone() };
+    let changed = NicConfig { mac: mac(7), ..nic.clone() };
     wait_until("it answers at its new MAC address", || check_health(host, &[(1, sip(&changed, 5_060))]) == [Answered]);
 }
 
@@ -185,7 +185,7 @@ fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own()
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "registrar"));
     let definition = in_mode(&host, 1, AddressFilter::On);
-    let health_checks = Vec::from_iter(definition.addresses().map(|card| (1, sip(card, 5_060))));
+    let health_checks = Vec::from_iter(definition.addresses().map(|nic| (1, sip(nic, 5_060))));
     host.ok(EngineRequest::Start(fence(1), definition));
     wait_until("the registrar answers", || check_health(&host, &health_checks[..1]) == [Answered]);
     let routes =

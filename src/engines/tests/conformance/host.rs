@@ -248,7 +248,7 @@ impl Host {
             more_addresses: Vec::new(),
             options: Vec::new(),
             name_servers: Vec::new(),
-            card: Some(NicConfig {
+            nic: Some(NicConfig {
                 has_nat: false,
                 vlan: None,
                 awaits_bridge: false,

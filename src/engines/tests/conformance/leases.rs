@@ -196,7 +196,7 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
     host.start_engine_service(&[]);
     let mut definition = host.definition(1);
     let (address, gateway) = ("10.8.0.1/24".parse().unwrap(), "10.8.0.254".parse().unwrap());
-    let (bridge, first) = (Some("br8".to_owned()), definition.card.clone().unwrap());
+    let (bridge, first) = (Some("br8".to_owned()), definition.nic.clone().unwrap());
     definition.more_addresses.push(NicConfig { address, gateway, bridge, mac: mac(8), number: 1, ..first });
     reconfigure(&host, 1, definition);
     assert_eq!(passes(&host, "10.8.0.255"), [false; 2]);

@@ -121,7 +121,7 @@ fn in_machine(host: &Host, script: &str) -> String {
 
 fn it_is_unplugged_at_the_end_of_its_lease(host: &mut Host) {
     let (qemu, question) =
-        (host.process(1, "qemu.pid"), [(1, sip(&host.definition(1).card.unwrap(), 5_060))]);
+        (host.process(1, "qemu.pid"), [(1, sip(&host.definition(1).nic.unwrap(), 5_060))]);
     let end = renew(host, SOON, &[1]);
     host.kill_service();
     wait_for_clock(end);
@@ -136,7 +136,7 @@ fn it_is_unplugged_at_the_end_of_its_lease(host: &mut Host) {
 /// A router is the gateway, the filter is on, and every private network is closed to the machine.
 fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn Fn(&str) -> String) {
     let definition = in_mode(host, 1, AddressFilter::On);
-    let cards = [definition.card.clone().unwrap(), definition.more_addresses[0].clone()];
+    let nics = [definition.nic.clone().unwrap(), definition.more_addresses[0].clone()];
     in_guest("echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad; ip address add fd09::1/64 dev eth0");
     in_guest("ip route add default via 10.9.0.254");
     in_guest("(trap '' HUP; /answer & nc -ll -p 5071 -e head -n 1 /response &) <&- >&- 2>&-");
@@ -153,10 +153,10 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
         .spawn()
         .unwrap();
     count_on_bridge(host);
-    for card in &cards {
-        let questions = [5_060, 5_071, 5_075].map(|port| (1, sip(card, port)));
+    for nic in &nics {
+        let questions = [5_060, 5_071, 5_075].map(|port| (1, sip(nic, port)));
         // It has a default route only for IPv4.
-        let reply = if card.gateway.is_ipv4() { Answered } else { Nearby };
+        let reply = if nic.gateway.is_ipv4() { Answered } else { Nearby };
         wait_until("it answers over UDP and TCP", || check_health(host, &questions) == [reply, reply, Silent]);
     }
     assert_eq!(check_health(host, &[(1, HealthProbe::Command("true".to_owned()))]), [Unknown]);
@@ -165,7 +165,7 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
 
     filtered_under(host, &Isolation::default(), 1);
     a_machine_s_peers_are_woken(host, &in_mode(host, 1, AddressFilter::On));
-    wait_until("it still answers", || check_health(host, &[(1, sip(&cards[0], 5_060))]) == [Answered]);
+    wait_until("it still answers", || check_health(host, &[(1, sip(&nics[0], 5_060))]) == [Answered]);
 
     assert!(router.wait().unwrap().success());
     host.run("ip address add 10.9.0.254/24 dev br9");

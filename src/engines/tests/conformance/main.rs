@@ -8,7 +8,7 @@ mod agent;
 mod bitmaps;
 mod bridges;
 mod capacity;
-mod cards;
+mod nics;
 mod changes;
 mod cloud_images;
 mod commands;

@@ -13,10 +13,10 @@ const PINGS: &str = "for to in 192.0.2.2 2001:db8::2; do ping -c 1 -W 1 $to >/de
 
 fn with_nat(host: &Host, has_nat: bool) -> RunConfig {
     let mut definition = host.definition(1);
-    let card = NicConfig { has_nat, ..definition.card.unwrap() };
+    let nic = NicConfig { has_nat, ..definition.nic.unwrap() };
     let (address, gateway) = ("fd09::1/64".parse().unwrap(), "fd09::fe".parse().unwrap());
-    definition.more_addresses = vec![NicConfig { address, gateway, ..card.clone() }];
-    RunConfig { card: Some(card), ..definition }
+    definition.more_addresses = vec![NicConfig { address, gateway, ..nic.clone() }];
+    RunConfig { nic: Some(nic), ..definition }
 }
 
 #[test]

@@ -20,7 +20,7 @@ const FOREIGN: &str = "10.9.0.99";
 pub(crate) fn in_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
     let plain = host.definition(number);
     let (address, gateway) = (format!("fd09::{number}/64").parse().unwrap(), "fd09::fe".parse().unwrap());
-    let more_addresses = vec![NicConfig { address, gateway, ..plain.card.clone().unwrap() }];
+    let more_addresses = vec![NicConfig { address, gateway, ..plain.nic.clone().unwrap() }];
     RunConfig { more_addresses, options: vec![ServerOption::AddressFilter(mode)], ..plain }
 }
 
@@ -103,7 +103,7 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
 
     // The filter follows a new MAC address, which a reboot takes away for a moment.
     host.ok(EngineRequest::SetMac(fence(1), mac(7)));
-    definition.card.iter_mut().chain(&mut definition.more_addresses).for_each(|own| own.mac = mac(7));
+    definition.nic.iter_mut().chain(&mut definition.more_addresses).for_each(|own| own.mac = mac(7));
     wait_until("the new MAC address works", || host.reaches("10.9.0.1") && host.reaches("fd09::1"));
     assert_eq!(filtered(&host, 1), [Filtered::Address(FOREIGN.parse().unwrap())]);
     reboot(&host);
@@ -112,14 +112,14 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
     assert_eq!(host.running(), [Running { mac: Some(mac(7)), ..running(1) }]);
     wait_until("it works again", || host.reaches("10.9.0.1"));
 
-    a_new_card_gets_a_filter_and_a_hidden_one_loses_its_port(&host, definition);
+    a_new_nic_gets_a_filter_and_a_hidden_one_loses_its_port(&host, definition);
     host.stop(1, 0);
     wait_until("the rules go with the ports", || !host.run("nft list ruleset").contains("_sources4"));
 }
 
-fn a_new_card_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut definition: RunConfig) {
+fn a_new_nic_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut definition: RunConfig) {
     let (address, gateway) = ("10.8.0.1/24".parse().unwrap(), "10.8.0.254".parse().unwrap());
-    let (bridge, first) = (Some("br8".to_owned()), definition.card.clone().unwrap());
+    let (bridge, first) = (Some("br8".to_owned()), definition.nic.clone().unwrap());
     definition.more_addresses.push(NicConfig { address, gateway, bridge, mac: mac(8), number: 1, ..first });
     reconfigure(host, 1, definition.clone());
     host.shell(1, "busybox ip address add 10.8.0.99/24 dev eth1");
@@ -158,7 +158,7 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
 }
 
 #[test]
-fn a_card_is_held_to_its_bandwidth_in_both_directions() {
+fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
@@ -220,7 +220,7 @@ fn a_card_is_held_to_its_bandwidth_in_both_directions() {
 
 fn in_vlan(host: &Host, number: u8, vlan: Option<u16>) -> RunConfig {
     let mut definition = host.definition(number);
-    definition.card = definition.card.map(|card| NicConfig { vlan, awaits_bridge: true, ..card });
+    definition.nic = definition.nic.map(|nic| NicConfig { vlan, awaits_bridge: true, ..nic });
     definition
 }
 

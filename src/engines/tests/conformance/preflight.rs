@@ -62,7 +62,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     let lacks =
         |words, edit: &dyn Fn(&mut TargetRequirements)| host.refuses(check(&host, edit), ProblemCode::Missing, words);
     lacks("has no pool", &|needs| needs.definition.pool = "other".to_owned());
-    lacks("waits for the bridge", &|needs| needs.definition.card.as_mut().unwrap().awaits_bridge = true);
+    lacks("waits for the bridge", &|needs| needs.definition.nic.as_mut().unwrap().awaits_bridge = true);
     lacks("has 32 TiB of memory", &|needs| needs.definition.memory_bytes = 32 << 40);
     lacks("no recovery point", &|needs| needs.point = Some(point(2)));
     let for_machine = check(&host, |needs| needs.definition.engine = EngineKind::Qemu);
@@ -82,7 +82,7 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let answers = |number| {
-        let question = HealthProbe::Sip { card: host.definition(number).card, port: 5060 };
+        let question = HealthProbe::Sip { nic: host.definition(number).nic, port: 5060 };
         crate::health_checks::check_health(&host, &[(number, question)])[0].is_only_nearby()
     };
     host.ok(make_template(fence(1), "registrar"));

@@ -66,7 +66,7 @@ fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
         memory_bytes: 64 << 20,
         may_emulate: true,
         grace_seconds: 1,
-        cards: Vec::new(),
+        nics: Vec::new(),
         exclusion: BackupExclusion::Never,
         rules: OwnRules::default(),
         options: Vec::new(),

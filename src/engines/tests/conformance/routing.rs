@@ -98,9 +98,9 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     };
     let forwarding = |host| Routing { forwarded: vec![server.clone()], ..spanning(host) };
     for (host, number, id) in [(&one, 1, ONE), (&two, 2, TWO)] {
-        let card = host.definition(number).card.map(|card| NicConfig { has_nat: true, ..card });
+        let nic = host.definition(number).nic.map(|nic| NicConfig { has_nat: true, ..nic });
         host.ok(make_template(fence(number), "busybox"));
-        host.ok(EngineRequest::Start(fence(number), RunConfig { card, ..host.definition(number) }));
+        host.ok(EngineRequest::Start(fence(number), RunConfig { nic, ..host.definition(number) }));
         route(host, &spanning(id));
         wait_until("the card has its MTU", || host.shell(number, "ip link show eth0").contains("mtu 1450"));
     }
@@ -176,14 +176,14 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     let is_announced = |host: &Host| host.run("ip -4 route show table all").contains("table 7100");
     assert!(!is_announced(&host), "the server does not run");
 
-    let card = host.definition(1).card.map(|card| NicConfig {
+    let nic = host.definition(1).nic.map(|nic| NicConfig {
         address: PUBLIC.into(),
         gateway: [169, 254, 1, 1].into(),
-        ..card
+        ..nic
     });
     host.ok(make_template(fence(1), "busybox"));
     renew(&host, HOUR, &[1]);
-    host.ok(EngineRequest::Start(fence(1), RunConfig { card, ..host.definition(1) }));
+    host.ok(EngineRequest::Start(fence(1), RunConfig { nic, ..host.definition(1) }));
     wait_until("the hook succeeds", || {
         route(&host, &routing).results.iter().any(|own| own.problem.is_none())
     });

@@ -108,18 +108,18 @@ fn bad_values_are_refused_before_anything_runs() {
         edit(&mut definition);
         host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Invalid, words);
     };
-    let refuses_card =
-        |words, edit: &dyn Fn(&mut NicConfig)| refuses(words, &|given| edit(given.card.as_mut().unwrap()));
+    let refuses_nic =
+        |words, edit: &dyn Fn(&mut NicConfig)| refuses(words, &|given| edit(given.nic.as_mut().unwrap()));
     for text in ["", "-a", "a b", "a\nlxc.idmap =", "../a", "a,b", "a\0", "ä", "a=b", &"a".repeat(64)] {
         refuses("is not a host name", &|definition| definition.name = text.to_owned());
-        refuses_card("is not a bridge's name", &|card| card.bridge = Some(text.to_owned()));
+        refuses_nic("is not a bridge's name", &|nic| nic.bridge = Some(text.to_owned()));
     }
     refuses("bytes of memory", &|definition| definition.memory_bytes = 0);
     refuses("the other engine", &|definition| definition.engine = EngineKind::Qemu);
-    refuses_card("'lo' is not a bridge", &|card| card.bridge = Some("lo".to_owned()));
-    refuses_card("is not another address", &|card| card.gateway = "fd00::1".parse().unwrap());
-    refuses_card("not a server's address", &|card| card.address = "127.0.0.2/8".parse().unwrap());
-    refuses_card("multicast", &|card| card.mac = Mac([1; 6]));
+    refuses_nic("'lo' is not a bridge", &|nic| nic.bridge = Some("lo".to_owned()));
+    refuses_nic("is not another address", &|nic| nic.gateway = "fd00::1".parse().unwrap());
+    refuses_nic("not a server's address", &|nic| nic.address = "127.0.0.2/8".parse().unwrap());
+    refuses_nic("multicast", &|nic| nic.mac = Mac([1; 6]));
     host.refuses(EngineRequest::SetMac(fence(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
     host.refuses(EngineRequest::Stop(fence(1), 601), ProblemCode::Invalid, "0 to 600");
     let (mut stream, mut answer) = (connect(&host), String::new());

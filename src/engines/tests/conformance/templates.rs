@@ -159,10 +159,10 @@ fn try_telephone_system(template: &str) -> Host {
 /// Gives the running server 2 new addresses, and then starts a clone beside it.
 fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     let mut moved = definition(host, 2);
-    let card = moved.card.as_mut().unwrap();
-    card.address = "10.9.0.22/24".parse().unwrap();
+    let nic = moved.nic.as_mut().unwrap();
+    nic.address = "10.9.0.22/24".parse().unwrap();
     let (address, gateway) = ("fd09::22/64".parse().unwrap(), "fd09::1".parse().unwrap());
-    moved.more_addresses.push(engine_protocol::NicConfig { address, gateway, ..card.clone() });
+    moved.more_addresses.push(engine_protocol::NicConfig { address, gateway, ..nic.clone() });
     host.ok(EngineRequest::Reconfigure(fence(2), moved));
     let is_ready = "ss -Hltn | grep -q '\\(fd09::22\\|::\\)]:5061' && systemctl list-jobs | grep -q '^No'";
     wait_until("it listens again", || host.shell(2, &format!("{is_ready} && echo yes; true")) == "yes\n");

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
 use log_format::ids::{JobId, ServerId};
 use projections::decide::{Job, Report, TEST_CALL_RETRY, no_test_account_text};
-use projections::plan::checks::card_of;
+use projections::plan::checks::nic_of;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
@@ -31,13 +31,13 @@ const MAX_AT_ONCE: usize = 4;
 impl EngineHost {
     /// Calls the echo of one of this host's servers. An error says nothing about the server.
     pub(super) async fn call_echo(&self, id: ServerId) -> Result<TestCall, Problem> {
-        let (name, card) = {
+        let (name, nic) = {
             let compute = &self.host.views().compute;
             let server = compute.server(id).filter(|server| server.place.host == self.local_host_id());
-            server.and_then(|server| Some((server.profile.name.clone(), card_of(compute, server)?)))
+            server.and_then(|server| Some((server.profile.name.clone(), nic_of(compute, server)?)))
                 .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server has no address on this host"))?
         };
-        let request = EngineRequest::TestCall(id, card, self.test_call_order(id).await?);
+        let request = EngineRequest::TestCall(id, nic, self.test_call_order(id).await?);
         match timeout(CALL_TIMEOUT, self.client.execute(request)).await {
             Ok(Ok(EngineResponse::Called(call))) => {
                 Ok(self.host.views().compute.judged_by_forwards(id, calls::rate_test_call(call)))

@@ -7,7 +7,7 @@ use config::NetworkHints;
 use ipnet::IpNet;
 use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, ServerOption};
 use projections::decide::{Compute, Preset, SYSTEM, Settings, Server};
-use sensors::{Card, ForwardedPorts, Mode, Policy, SystemRules, VirtualServer};
+use sensors::{GuestNic, ForwardedPorts, Mode, Policy, SystemRules, VirtualServer};
 
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
 pub(crate) fn policy_of(
@@ -109,11 +109,11 @@ fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
 
 fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
     let customer = &server.profile.customer;
-    let card = |nic: &Nic| {
+    let nic = |nic: &Nic| {
         let networks = || nic.addresses.iter().filter_map(|own| compute.network(&own.network));
         let is_chosen = customer != SYSTEM && networks().any(|network| network.customer == *customer);
         let own = networks().filter(|network| network.customer == *customer).map(|network| network.range);
-        Card { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
+        GuestNic { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
     };
     let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
     let ranges = allowed.filter_map(|allowed| match allowed {
@@ -124,7 +124,7 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
         customer: customer.clone(),
         addresses: compute.sending_addresses(server).collect(),
         allowed: ranges.collect(),
-        cards: server.profile.nics.iter().map(card).collect(),
+        nics: server.profile.nics.iter().map(nic).collect(),
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) fn spec_of_machine(name: String) -> ServerSpec {
 /// What the caller of a first pass has left to the machine's files.
 pub(super) struct Choices {
     /// `None`: the server is isolated.
-    pub(super) card: Option<NicRequest>,
+    pub(super) nic: Option<NicRequest>,
     pub(super) has_memory: bool,
 }
 
@@ -94,7 +94,7 @@ impl CommandSequence<'_> {
     }
 
     /// Gives the server the machine's address and MAC address, unless the caller has chosen others.
-    async fn give_card(&self, wanted: NicRequest, arrival: &ImportResult, notes: &mut Vec<String>) {
+    async fn give_nic(&self, wanted: NicRequest, arrival: &ImportResult, notes: &mut Vec<String>) {
         let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
         if let (None, Some(former)) = (wanted.address, arrival.address) {
             let request = NicRequest { address: Some(former), ..wanted.clone() };
@@ -132,13 +132,13 @@ pub(super) async fn settle(
     (app, write): (&App, IdempotentWrite),
     started: StartedTask,
     arrival: &ImportResult,
-    Choices { card, has_memory }: Choices,
+    Choices { nic, has_memory }: Choices,
 ) -> StartedTask {
     let (started, mut moved) = (await_task(app, started, TASK_WAIT).await, shown(arrival));
     let Some(server) = started.server.as_deref().and_then(ServerId::parse) else { return started };
     let steps = CommandSequence { app, write, server };
-    if let Some(wanted) = card {
-        steps.give_card(wanted, arrival, &mut moved.notes).await;
+    if let Some(wanted) = nic {
+        steps.give_nic(wanted, arrival, &mut moved.notes).await;
     }
     if !has_memory && arrival.memory_bytes.is_some() {
         let change = ServerChange { memory_bytes: arrival.memory_bytes, ..ServerChange::default() };

@@ -49,8 +49,8 @@ impl AddressClaim {
             ComputeCommand::Create(new, options, setup) => Self::Create(new, options, setup),
             ComputeCommand::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
             ComputeCommand::Clone(new) => Self::Clone(new),
-            ComputeCommand::Restore { point, name, card, with_trunks } => {
-                Self::Restore(point, name, card, with_trunks)
+            ComputeCommand::Restore { point, name, nic, with_trunks } => {
+                Self::Restore(point, name, nic, with_trunks)
             }
             ComputeCommand::Remote(remote) if makes_a_copy(&remote) => Self::Remote(remote),
             ComputeCommand::AddAddress(server, request) => Self::AddAddress(server, request),
@@ -75,8 +75,8 @@ impl From<AddressClaim> for ComputeCommand {
             AddressClaim::Create(new, options, setup) => Self::Create(new, options, setup),
             AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
             AddressClaim::Clone(new) => Self::Clone(new),
-            AddressClaim::Restore(point, name, card, with_trunks) => {
-                Self::Restore { point, name, card, with_trunks }
+            AddressClaim::Restore(point, name, nic, with_trunks) => {
+                Self::Restore { point, name, nic, with_trunks }
             }
             AddressClaim::Remote(remote) => Self::Remote(remote),
             AddressClaim::AddAddress(server, request) => Self::AddAddress(server, request),

@@ -22,7 +22,7 @@ pub struct IncomingServer {
     /// Its partition; `None`: the one that the log knows it in, or else the caller's.
     pub customer: Option<String>,
     /// Its primary network card; `None`: it gets no network.
-    pub card: Option<NicRequest>,
+    pub nic: Option<NicRequest>,
     /// Whether it is started.
     pub is_on: bool,
 }
@@ -50,7 +50,7 @@ pub struct NewRestore {
     /// The server's name; `None`: the original's.
     pub name: Option<String>,
     /// Its primary network card; `None`: it gets no network.
-    pub card: Option<NicRequest>,
+    pub nic: Option<NicRequest>,
     /// Whether it may use its trunks although its original may still run.
     pub with_trunks: bool,
     /// Its partition; `None`: that of the point.

@@ -38,14 +38,14 @@ pub(super) enum WireCommand {
     Clone {
         original: ServerId,
         name: String,
-        card: NicRequest,
+        nic: NicRequest,
         replicate: Option<String>,
         exclusion: BackupExclusion,
     },
     Restore {
         point: RecoveryPointId,
         name: Option<String>,
-        card: Option<NicRequest>,
+        nic: Option<NicRequest>,
     },
     Change(ServerId, ServerChange),
     Start(ServerId),
@@ -113,7 +113,7 @@ pub(super) enum WireCommand {
     RestoreWithTrunks {
         point: RecoveryPointId,
         name: Option<String>,
-        card: Option<NicRequest>,
+        nic: Option<NicRequest>,
     },
     SetBillingZone(String),
     CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
@@ -143,7 +143,7 @@ pub(super) enum WireCommand {
 pub(super) struct WireClone {
     original: ServerId,
     name: String,
-    card: NicRequest,
+    nic: NicRequest,
     replicate: Option<String>,
     exclusion: BackupExclusion,
     is_on: bool,
@@ -151,14 +151,14 @@ pub(super) struct WireClone {
 
 impl WireClone {
     fn into_command(self, with_trunks: bool) -> ComputeCommand {
-        let Self { original, name, card, replicate, exclusion, is_on } = self;
-        ComputeCommand::Clone(NewClone { original, name, card, replicate, exclusion, is_on, with_trunks })
+        let Self { original, name, nic, replicate, exclusion, is_on } = self;
+        ComputeCommand::Clone(NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks })
     }
 }
 
 impl From<NewClone> for WireCommand {
-    fn from(NewClone { original, name, card, replicate, exclusion, is_on, with_trunks }: NewClone) -> Self {
-        let new = WireClone { original, name, card, replicate, exclusion, is_on };
+    fn from(NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks }: NewClone) -> Self {
+        let new = WireClone { original, name, nic, replicate, exclusion, is_on };
         if with_trunks { Self::CloneWithTrunks(new) } else { Self::CloneWith(new) }
     }
 }
@@ -196,14 +196,14 @@ impl From<WireCommand> for ComputeCommand {
             Wire::Create(new) => Self::Create(new, Vec::new(), None),
             Wire::CreateWith(new, options) => Self::Create(new, options, None),
             Wire::CreateWithSetup(new, options, setup) => Self::Create(new, options, Some(setup)),
-            Wire::Clone { original, name, card, replicate, exclusion } => {
-                WireClone { original, name, card, replicate, exclusion, is_on: true }.into_command(false)
+            Wire::Clone { original, name, nic, replicate, exclusion } => {
+                WireClone { original, name, nic, replicate, exclusion, is_on: true }.into_command(false)
             }
             Wire::CloneWith(new) => new.into_command(false),
             Wire::CloneWithTrunks(new) => new.into_command(true),
-            Wire::Restore { point, name, card } => Self::Restore { point, name, card, with_trunks: false },
-            Wire::RestoreWithTrunks { point, name, card } => {
-                Self::Restore { point, name, card, with_trunks: true }
+            Wire::Restore { point, name, nic } => Self::Restore { point, name, nic, with_trunks: false },
+            Wire::RestoreWithTrunks { point, name, nic } => {
+                Self::Restore { point, name, nic, with_trunks: true }
             }
             Wire::Change(server, change) => Self::Change(server, change, Vec::new()),
             Wire::ChangeWith(server, change, options) => Self::Change(server, change, options),
@@ -242,9 +242,9 @@ impl From<ComputeCommand> for WireCommand {
             Asked::Create(new, options, Some(setup)) => Self::CreateWithSetup(new, options, setup),
             Asked::Create(new, options, None) => Self::CreateWith(new, options),
             Asked::Clone(new) => new.into(),
-            Asked::Restore { point, name, card, with_trunks: false } => Self::Restore { point, name, card },
-            Asked::Restore { point, name, card, with_trunks: true } => {
-                Self::RestoreWithTrunks { point, name, card }
+            Asked::Restore { point, name, nic, with_trunks: false } => Self::Restore { point, name, nic },
+            Asked::Restore { point, name, nic, with_trunks: true } => {
+                Self::RestoreWithTrunks { point, name, nic }
             }
             Asked::Change(server, change, options) => Self::ChangeWith(server, change, options),
             Asked::AddNetwork(network, services, policy) => {

@@ -48,10 +48,10 @@ impl Compute {
     }
 
     /// A network of these cards that a host does not reach, and since when.
-    pub fn lost_uplink(&self, host: HostId, cards: &[Nic]) -> Option<(&str, Timestamp)> {
+    pub fn lost_uplink(&self, host: HostId, nics: &[Nic]) -> Option<(&str, Timestamp)> {
         self.faults_of(host).find_map(|(fault, since)| {
             let HostFault::Uplink(network) = fault else { return None };
-            let mut addresses = cards.iter().flat_map(|card| &card.addresses);
+            let mut addresses = nics.iter().flat_map(|nic| &nic.addresses);
             addresses
                 .any(|own| own.network.eq_ignore_ascii_case(network))
                 .then_some((network.as_str(), since))
@@ -60,36 +60,36 @@ impl Compute {
 
     /// Whether a host that could run servers reaches the networks of these cards. If none does, the
     /// fault is not that of a host.
-    pub(in crate::decide::compute) fn has_uplink_anywhere(&self, cards: &[Nic]) -> bool {
+    pub(in crate::decide::compute) fn has_uplink_anywhere(&self, nics: &[Nic]) -> bool {
         self.engine_hosts().any(|host| {
-            self.capabilities_of(host).is_ok() && !self.is_away(host) && self.lost_uplink(host, cards).is_none()
+            self.capabilities_of(host).is_ok() && !self.is_away(host) && self.lost_uplink(host, nics).is_none()
         })
     }
 
     /// Whether a host that is silent now still reached these networks after another had lost them.
-    fn had_uplink_after(&self, cards: &[Nic], lost: Timestamp) -> bool {
+    fn had_uplink_after(&self, nics: &[Nic], lost: Timestamp) -> bool {
         self.silent.iter().any(|(host, heard)| {
             REPORTS_APART < heard.since(lost)
                 && self.capabilities_of(*host).is_ok()
-                && self.lost_uplink(*host, cards).is_none()
+                && self.lost_uplink(*host, nics).is_none()
         })
     }
 
     /// Why a server in this pool and with these cards would not serve. The text continues a
     /// sentence that begins with the host's name.
-    pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, cards: &[Nic]) -> Option<String> {
+    pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, nics: &[Nic]) -> Option<String> {
         if self.fault_since(place.host, &HostFault::Stalled).is_some() {
             return Some("has stalled; look at the disk of its data directory".to_owned());
         }
         if self.pool_broken_since(place).is_some() {
             return Some(format!("cannot write to its pool {}; see `palisade alerts`", place.pool));
         }
-        if let Some(network) = self.missing_route(place.host, cards) {
+        if let Some(network) = self.missing_route(place.host, nics) {
             return Some(self.why_cannot_route(network));
         }
         let (network, _) = self
-            .lost_uplink(place.host, cards)
-            .filter(|(_, since)| self.has_uplink_anywhere(cards) || self.had_uplink_after(cards, *since))?;
+            .lost_uplink(place.host, nics)
+            .filter(|(_, since)| self.has_uplink_anywhere(nics) || self.had_uplink_after(nics, *since))?;
         let advice = self.network(network).map(|known| self.uplink_advice(place.host, known));
         Some(format!("does not reach the network {network}; {}", advice.unwrap_or_default()))
     }

@@ -184,9 +184,9 @@ impl Rules<'_> {
         for then in self.compute.point(server.id, point, to).iter().flat_map(|point| &point.profile.nics) {
             let holder = self.compute.other_server_with_mac(then.mac, Some(server.id));
             let mac = if holder.is_some() { self.new_mac(&after.nics) } else { then.mac };
-            let is_free = after.nics.iter().all(|card| card.mac != mac);
-            if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
-                card.mac = mac;
+            let is_free = after.nics.iter().all(|nic| nic.mac != mac);
+            if let Some(nic) = after.nics.iter_mut().find(|nic| nic.number == then.number && is_free) {
+                nic.mac = mac;
                 mac_held_by = mac_held_by.or(holder.map(|holder| {
                     let is_own = holder.profile.customer == server.profile.customer;
                     if is_own { holder.profile.name.clone() } else { "another customer's server".to_owned() }

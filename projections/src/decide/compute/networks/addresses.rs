@@ -49,13 +49,13 @@ impl<'a> Rules<'a> {
         self.check_choice(network, &request)?;
         let mut after = server.profile.clone();
         // A customer may have chosen the card's MAC address, and must not bring it to a shared link.
-        let may_bring_card = self.owns_link(network);
+        let may_bring_nic = self.owns_link(network);
         let on_bridge =
-            after.nics.iter().find(|card| self.is_on_bridge(card, network)).map(|card| card.number);
-        let stays = after.nics.iter_mut().find_map(|card| {
+            after.nics.iter().find(|nic| self.is_on_bridge(nic, network)).map(|nic| nic.number);
+        let stays = after.nics.iter_mut().find_map(|nic| {
             let may_stay =
-                on_bridge.map_or(may_bring_card && card.addresses.len() == 1, |number| number == card.number);
-            card.addresses.iter_mut().find(|own| own.address == old && may_stay)
+                on_bridge.map_or(may_bring_nic && nic.addresses.len() == 1, |number| number == nic.number);
+            nic.addresses.iter_mut().find(|own| own.address == old && may_stay)
         });
         if let Some(own) = stays {
             *own = self.choose_address(&server.profile, network, request.address)?;
@@ -119,8 +119,8 @@ fn network_of(server: &Server, address: IpAddr) -> Result<&str, Refused> {
 
 fn spec_without_address(spec: &ServerSpec, address: IpAddr) -> ServerSpec {
     let mut spec = spec.clone();
-    spec.nics.iter_mut().for_each(|card| card.addresses.retain(|own| own.address != address));
-    spec.nics.retain(|card| !card.addresses.is_empty());
+    spec.nics.iter_mut().for_each(|nic| nic.addresses.retain(|own| own.address != address));
+    spec.nics.retain(|nic| !nic.addresses.is_empty());
     spec
 }
 

@@ -69,7 +69,7 @@ impl Compute {
     pub(super) fn other_holder(&self, address: AllowedAddress, name: &str) -> Option<&Server> {
         let mut others = self.servers().filter(|server| server.profile.name != name);
         let holder = others.find(|server| {
-            let macs = server.profile.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
+            let macs = server.profile.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
             ip_addresses(&server.profile)
                 .chain(macs)
                 .chain(self.further_addresses(server))

@@ -158,10 +158,10 @@ impl Compute {
     }
 
     /// The networks of these cards, and that of their server's outside address.
-    fn networks_reaching<'a>(&'a self, cards: &[Nic]) -> impl Iterator<Item = &'a ServerNetwork> {
+    fn networks_reaching<'a>(&'a self, nics: &[Nic]) -> impl Iterator<Item = &'a ServerNetwork> {
         let outside =
-            self.forwards().filter(move |(server, own)| own.host.is_none() && server.profile.nics == cards);
-        let own = cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
+            self.forwards().filter(move |(server, own)| own.host.is_none() && server.profile.nics == nics);
+        let own = nics.iter().flat_map(|nic| &nic.addresses).filter_map(|own| self.network(&own.network));
         own.chain(outside.filter_map(|(_, own)| self.network_with(own.outside.address)))
     }
 
@@ -169,10 +169,10 @@ impl Compute {
     pub(in crate::decide::compute) fn missing_route(
         &self,
         host: HostId,
-        cards: &[Nic],
+        nics: &[Nic],
     ) -> Option<&ServerNetwork> {
         self.faults_of(host).next()?;
-        self.networks_reaching(cards)
+        self.networks_reaching(nics)
             .find(|network| self.lacks_route(host, network) && self.follows(network) != AddressFailover::No)
     }
 

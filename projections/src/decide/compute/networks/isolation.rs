@@ -62,7 +62,7 @@ impl Compute {
             Filtered::Mac(mac) => {
                 is_off
                     || allowed.contains(&AllowedAddress::Mac(mac))
-                    || spec.nics.iter().any(|card| card.mac == mac)
+                    || spec.nics.iter().any(|nic| nic.mac == mac)
             }
             Filtered::Address(address) => {
                 let covers = |one: &AllowedAddress| matches!(one, AllowedAddress::Range(range) if range.contains(&address));

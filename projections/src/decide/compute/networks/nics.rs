@@ -87,15 +87,15 @@ impl Rules<'_> {
             return Err(limit_reached_error(spec, "addresses", ServerSpec::MAX_ADDRESSES));
         }
         let address = self.choose_address(spec, network, request.address)?;
-        if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
-            if let Some(mac) = request.mac.filter(|mac| *mac != card.mac) {
+        if let Some(nic) = spec.nics.iter_mut().find(|nic| self.is_on_bridge(nic, network)) {
+            if let Some(mac) = request.mac.filter(|mac| *mac != nic.mac) {
                 let advice = format!(
                     "is for a new interface, and this address goes onto {}; leave it out",
-                    card.name()
+                    nic.name()
                 );
                 return Err(Refused::invalid("mac", &mac.to_string(), advice));
             }
-            card.addresses.push(address);
+            nic.addresses.push(address);
             return Ok(());
         }
         let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
@@ -128,8 +128,8 @@ impl Rules<'_> {
         Ok(NicAddress { network: network.name.clone(), address })
     }
 
-    pub(super) fn is_on_bridge(&self, card: &Nic, network: &ServerNetwork) -> bool {
-        let own = card.addresses.first().and_then(|own| self.compute.network(&own.network));
+    pub(super) fn is_on_bridge(&self, nic: &Nic, network: &ServerNetwork) -> bool {
+        let own = nic.addresses.first().and_then(|own| self.compute.network(&own.network));
         own.is_some_and(|own| self.compute.share_link(own, network))
     }
 
@@ -175,28 +175,28 @@ impl Rules<'_> {
 
     /// The settings of a clone or a restored server: cards with the old numbers, and an address in
     /// each of the old networks. `old` has the new name, and `request` is for the primary address.
-    pub(in crate::decide::compute) fn spec_with_copied_cards(
+    pub(in crate::decide::compute) fn spec_with_copied_nics(
         &self,
         old: &ServerSpec,
         request: &NicRequest,
         addresses: OldAddresses,
     ) -> Result<ServerSpec, Refused> {
         let mut spec = ServerSpec { nics: Vec::new(), ..old.clone() };
-        let mut former = old.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
+        let mut former = old.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |own| (nic, own)));
         let Some((primary, first)) = former.next() else {
             return self.give_first_address(&mut spec, request).map(|()| spec);
         };
-        let reuse = |spec: &ServerSpec, card: &Nic, own: &NicAddress, network: &ServerNetwork| {
+        let reuse = |spec: &ServerSpec, nic: &Nic, own: &NicAddress, network: &ServerNetwork| {
             let is_wanted =
                 addresses != OldAddresses::Replaced && network.name.eq_ignore_ascii_case(&own.network);
             let taken_over = if let OldAddresses::KeptForTakeover(id) = addresses { Some(id) } else { None };
             let is_free =
                 |old: &IpAddr| !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over);
             let address = self.check_address(spec, network, own.address).ok().filter(is_free);
-            let has_card = spec.nics.iter().any(|own| own.mac == card.mac || self.is_on_bridge(own, network));
+            let has_nic = spec.nics.iter().any(|own| own.mac == nic.mac || self.is_on_bridge(own, network));
             // The original may be the machine that answers, with the same MAC address.
-            let is_mac_free = !has_card && !self.is_foreign_mac(card.mac);
-            let mac = if is_mac_free { self.check_mac(card.mac, None).ok() } else { None };
+            let is_mac_free = !has_nic && !self.is_foreign_mac(nic.mac);
+            let mac = if is_mac_free { self.check_mac(nic.mac, None).ok() } else { None };
             if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
         };
         let Some(network) = self.network_for(request, &old.customer, Some(&first.network))? else {
@@ -215,10 +215,10 @@ impl Rules<'_> {
         // that it cannot reach the old bridge.
         let has_left =
             self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
-        for (card, own) in former.filter(|(card, _)| !has_left || card.number != primary.number) {
+        for (nic, own) in former.filter(|(nic, _)| !has_left || nic.number != primary.number) {
             if let Some(network) = self.former_network(&own.network, &old.customer) {
-                let request = reuse(&spec, card, own, network);
-                self.give_address(&mut spec, network, &request, card.number)?;
+                let request = reuse(&spec, nic, own, network);
+                self.give_address(&mut spec, network, &request, nic.number)?;
             }
         }
         Ok(spec)
@@ -352,7 +352,7 @@ impl Rules<'_> {
         });
         attempts
             .into_iter()
-            .find(|mac| self.compute.holder_of(*mac).is_none() && beside.iter().all(|card| card.mac != *mac))
+            .find(|mac| self.compute.holder_of(*mac).is_none() && beside.iter().all(|nic| nic.mac != *mac))
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }
 

@@ -179,16 +179,16 @@ impl<'a> Rules<'a> {
                 format!("there is another server {name} now; bring this one back with `--as NEW-NAME`");
             return Err(Refused::Conflict("already_exists", detail));
         }
-        let card = (!then.nics.is_empty()).then(NicRequest::default);
+        let nic = (!then.nics.is_empty()).then(NicRequest::default);
         // The other cluster knows the id, and would take this server for the one that it has.
         if kept.is_of_two_clusters {
             let (point, name) = (point.id, Some(name));
-            return self.restore(NewRestore { point, name, card, with_trunks: false, customer: None });
+            return self.restore(NewRestore { point, name, nic, with_trunks: false, customer: None });
         }
         self.check_name_is_free(&name)?;
         let old = self.compute.with_own_networks(ServerSpec { name, ..then.clone() });
-        let mut profile = match card {
-            Some(card) => self.spec_with_copied_cards(&old, &card, OldAddresses::KeptIfFree)?,
+        let mut profile = match nic {
+            Some(nic) => self.spec_with_copied_nics(&old, &nic, OldAddresses::KeptIfFree)?,
             None => old,
         };
         self.compute.set_apart(&mut profile, id, false);

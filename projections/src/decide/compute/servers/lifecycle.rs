@@ -53,7 +53,7 @@ impl<'a> Rules<'a> {
             rules: OwnRules::default(),
             options: Vec::new(),
         };
-        self.give_first_address(&mut profile, &new.card)?;
+        self.give_first_address(&mut profile, &new.nic)?;
         profile.set(ServerOption::AddressFilter(AddressFilter::On));
         if self.compute.is_made_from_server(&new.source) {
             profile.set(ServerOption::Trunks(Trunks::Off));
@@ -116,12 +116,12 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn clone_server(&self, new: NewClone) -> Decided {
-        let NewClone { original, name, card, replicate, exclusion, is_on, with_trunks } = new;
+        let NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks } = new;
         let original = self.server(original, Privilege::ServerEdit)?;
         self.check_new_name(&name)?;
         self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
         let renamed = ServerSpec { name, exclusion, ..original.profile.clone() };
-        let mut profile = self.spec_with_copied_cards(&renamed, &card, OldAddresses::Replaced)?;
+        let mut profile = self.spec_with_copied_nics(&renamed, &nic, OldAddresses::Replaced)?;
         self.compute.set_apart(&mut profile, original.id, with_trunks);
 
         self.place_on(
@@ -164,7 +164,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn restore(&self, new: NewRestore) -> Decided {
-        let NewRestore { point, name, card, with_trunks, customer } = new;
+        let NewRestore { point, name, nic, with_trunks, customer } = new;
         let point = self.point(point)?;
         self.rights.require(Privilege::ServerEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
@@ -178,10 +178,10 @@ impl<'a> Rules<'a> {
             then = self.admitted(&then, Some(point.server))?;
         }
         let old = ServerSpec { name, ..then.clone() };
-        let mut profile = match card {
-            Some(card) => self.spec_with_copied_cards(
+        let mut profile = match nic {
+            Some(nic) => self.spec_with_copied_nics(
                 &self.compute.with_own_networks(old),
-                &card,
+                &nic,
                 OldAddresses::KeptIfFree,
             )?,
             None => ServerSpec { nics: Vec::new(), ..old },
@@ -341,14 +341,14 @@ impl<'a> Rules<'a> {
     fn set_mac(&self, spec: &mut ServerSpec, id: ServerId, mac: Mac) -> Result<(), Refused> {
         let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
         let network = self.compute.networks_of(spec).next();
-        if let Some(network) = network.filter(|_| spec.nics.first().is_some_and(|card| card.mac != mac)) {
+        if let Some(network) = network.filter(|_| spec.nics.first().is_some_and(|nic| nic.mac != mac)) {
             self.check_choice(network, &NicRequest { mac: Some(mac), ..NicRequest::default() })?;
         }
         let (primary, others) = spec
             .nics
             .split_first_mut()
             .ok_or_else(|| invalid("needs a network interface, and this server has none"))?;
-        if others.iter().any(|card| card.mac == mac) {
+        if others.iter().any(|nic| nic.mac == mac) {
             return Err(invalid("belongs to another interface of this server; choose another"));
         }
         primary.mac = self.check_mac(mac, Some(id))?;

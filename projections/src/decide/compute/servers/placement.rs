@@ -127,7 +127,7 @@ impl Compute {
     /// The pool in which a host that answers could run a server now.
     pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Requirements<'_>) -> Option<PoolRef> {
         let can_run = needs.suits_processor(self.capabilities_of(host).ok()?);
-        let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
+        let addresses = needs.nics.iter().flat_map(|nic| &nic.addresses);
         let mut networks = addresses.filter_map(|own| self.network(&own.network));
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
         let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
@@ -138,9 +138,9 @@ impl Compute {
     }
 
     /// Whether a network of these cards ends at each host, and has servers only on other hosts.
-    pub(super) fn is_apart(&self, cards: &[Nic], host: HostId) -> bool {
+    pub(super) fn is_apart(&self, nics: &[Nic], host: HostId) -> bool {
         let networks =
-            cards.iter().flat_map(|card| &card.addresses).filter_map(|own| self.network(&own.network));
+            nics.iter().flat_map(|nic| &nic.addresses).filter_map(|own| self.network(&own.network));
         networks
             .filter(|network| self.ends_at_each_host(network))
             .any(|network| self.servers_on(network).map(|server| server.place.host == host).max() == Some(false))
@@ -257,7 +257,7 @@ impl Rules<'_> {
         self.require_cpu_model(host, needs.cpu_model)?;
         let pool =
             self.compute.pool_for(host, needs).map_err(|missing| self.host_not_ready_error(host, &missing))?;
-        let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
+        let addresses = needs.nics.iter().flat_map(|nic| &nic.addresses);
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
         networks.try_for_each(|network| self.require_bridge(network, host))?;
         // For a takeover, calls in clear text are better than none.

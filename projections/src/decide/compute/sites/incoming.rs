@@ -44,7 +44,7 @@ impl Compute {
     /// Gives each address of another cluster's server the network that holds it here, if any does.
     pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: ServerSpec) -> ServerSpec {
         let customer = spec.customer.clone();
-        for own in spec.nics.iter_mut().flat_map(|card| &mut card.addresses) {
+        for own in spec.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             let holds = |network: &&log_format::event::ServerNetwork| {
                 network.range.contains(&own.address)
                     && [customer.as_str(), SYSTEM].contains(&network.customer.as_str())
@@ -79,9 +79,9 @@ impl Rules<'_> {
             options: Vec::new(),
             ..given.clone()
         };
-        spec.nics.retain(|card| !card.addresses.is_empty());
-        spec.nics.sort_by_key(|card| card.number);
-        spec.nics.dedup_by_key(|card| card.number);
+        spec.nics.retain(|nic| !nic.addresses.is_empty());
+        spec.nics.sort_by_key(|nic| nic.number);
+        spec.nics.dedup_by_key(|nic| nic.number);
         for option in &given.options {
             check_option(option, spec.engine)?;
             spec.set(option.clone());
@@ -132,7 +132,7 @@ impl Rules<'_> {
 
     /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
     fn spec_of(&self, new: IncomingServer, original: Option<ServerId>) -> Result<ServerSpec, Refused> {
-        let IncomingServer { spec: given, name, customer, card, is_on: _ } = new;
+        let IncomingServer { spec: given, name, customer, nic, is_on: _ } = new;
         let granted = self.granted_to_original(original);
         let customer = customer.unwrap_or_else(|| self.customer_for(&given.customer, granted).to_owned());
         self.check_customer(&customer)?;
@@ -143,11 +143,11 @@ impl Rules<'_> {
         }
         let old = self.admitted(&self.checked_foreign_spec(&named, &customer)?, original)?;
         let old = self.compute.with_own_networks(old);
-        let Some(card) = card else { return Ok(ServerSpec { nics: Vec::new(), ..old }) };
+        let Some(nic) = nic else { return Ok(ServerSpec { nics: Vec::new(), ..old }) };
         let is_unknown = |network: &str| self.former_network(network, &customer).is_none();
         if let Some(first) = old.addresses().next()
             && is_unknown(&first.network)
-            && card == NicRequest::default()
+            && nic == NicRequest::default()
         {
             let (name, address, network) = (&old.name, first.address, &first.network);
             let detail = format!(
@@ -165,9 +165,9 @@ impl Rules<'_> {
                 let wanted = NicRequest { network: Some(own.network.clone()), ..NicRequest::default() };
                 self.network_for(&wanted, &customer, None)?;
             }
-            self.network_for(&card, &customer, None)?;
+            self.network_for(&nic, &customer, None)?;
         }
-        self.spec_with_copied_cards(&old, &card, addresses)
+        self.spec_with_copied_nics(&old, &nic, addresses)
     }
 
     pub(in crate::decide::compute) fn import(&self, import: NewImport) -> Decided {

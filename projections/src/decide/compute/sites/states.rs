@@ -156,7 +156,7 @@ impl Compute {
 }
 
 fn is_valid(settings: &SettingsAtSource) -> bool {
-    let addresses = || settings.nics.iter().flat_map(|card| &card.addresses);
+    let addresses = || settings.nics.iter().flat_map(|nic| &nic.addresses);
     [&settings.name, &settings.customer].into_iter().all(|name| check_name("name", name).is_ok())
         && settings.nics.len() <= ServerSpec::MAX_NICS
         && addresses().count() <= ServerSpec::MAX_ADDRESSES

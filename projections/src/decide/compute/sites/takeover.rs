@@ -74,13 +74,13 @@ impl Compute {
         spec.set(ServerOption::Reachability(newest.profile.reachability().clone()));
         spec.set(ServerOption::Ports(newest.profile.ports().clone()));
         if let Some(reported) = self.reported_state_of(point.server).and_then(|reported| reported.settings.as_ref()) {
-            let card = |now: &Nic| {
+            let nic = |now: &Nic| {
                 let then = spec.nics.iter().find(|then| then.number == now.number);
                 Nic { mac: then.map_or(now.mac, |then| then.mac), ..now.clone() }
             };
-            spec.nics = reported.nics.iter().filter(|card| !card.addresses.is_empty()).map(card).collect();
-            spec.nics.sort_by_key(|card| card.number);
-            spec.nics.dedup_by_key(|card| card.number);
+            spec.nics = reported.nics.iter().filter(|nic| !nic.addresses.is_empty()).map(nic).collect();
+            spec.nics.sort_by_key(|nic| nic.number);
+            spec.nics.dedup_by_key(|nic| nic.number);
             spec.name.clone_from(&reported.name);
             spec.set(ServerOption::Trunks(reported.trunks));
         }
@@ -99,7 +99,7 @@ impl Compute {
         });
         reported.chain(untold).flat_map(move |(id, site, nics)| {
             let policy = self.site(site).and_then(|state| state.site.policy());
-            nics.iter().flat_map(|card| &card.addresses).filter_map(move |own| {
+            nics.iter().flat_map(|nic| &nic.addresses).filter_map(move |own| {
                 let (_, range) = self.mapped_range(&own.network, policy?)?;
                 Some((id, in_range(own.address, range)?))
             })
@@ -179,7 +179,7 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("network_missing", detail));
         }
         let mut old = ServerSpec { customer: policy.customer.clone(), ..theirs.clone() };
-        for own in old.nics.iter_mut().flat_map(|card| &mut card.addresses) {
+        for own in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&own.network, policy) {
                 (own.network, own.address) =
                     (name.clone(), in_range(own.address, range).unwrap_or(own.address));
@@ -192,7 +192,7 @@ impl<'a> Rules<'a> {
         match old.nics.is_empty() {
             true => Ok(old),
             false => {
-                self.spec_with_copied_cards(&old, &NicRequest::default(), OldAddresses::KeptForTakeover(id))
+                self.spec_with_copied_nics(&old, &NicRequest::default(), OldAddresses::KeptForTakeover(id))
             }
         }
     }

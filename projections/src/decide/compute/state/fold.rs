@@ -485,7 +485,7 @@ impl Compute {
     fn apply_server_changed(&mut self, ServerChanged { server: id, after, before, is_live }: &ServerChanged) {
         let applies_at_once = self.applies_while_running(before, after);
         let Some(server) = self.servers.get_mut(id) else { return };
-        let primary_mac = |spec: &ServerSpec| spec.nics.first().map(|card| card.mac);
+        let primary_mac = |spec: &ServerSpec| spec.nics.first().map(|nic| nic.mac);
         server.follow_addresses(after);
         let granted = ServerOption::Reachability(server.profile.reachability().clone());
         server.profile = after.clone();

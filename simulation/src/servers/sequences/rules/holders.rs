@@ -16,9 +16,9 @@ use crate::servers::sequences::{Check, Exemption};
 pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
 fn addresses<'a>((_, definition, mac): &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
-    let own = definition.addresses().map(|card| AllowedAddress::Range(card.address.addr().into()));
-    let allowed = ServerOption::allowed_addresses(&definition.options).filter(|_| definition.card.is_some());
-    let mac = mac.filter(|_| definition.card.is_some()).map(AllowedAddress::Mac);
+    let own = definition.addresses().map(|nic| AllowedAddress::Range(nic.address.addr().into()));
+    let allowed = ServerOption::allowed_addresses(&definition.options).filter(|_| definition.nic.is_some());
+    let mac = mac.filter(|_| definition.nic.is_some()).map(AllowedAddress::Mac);
     own.chain(mac).chain(allowed.into_iter().flat_map(|allowed| allowed.0.iter().copied()))
 }
 
@@ -63,13 +63,13 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn note_clone(&mut self, new: ServerKey, of: ServerKey, with_trunks: bool) {
-        let has_card = self.server(new).is_some_and(|server| !server.profile.nics.is_empty());
+        let has_nic = self.server(new).is_some_and(|server| !server.profile.nics.is_empty());
         match self
             .judge
             .accounts
             .get(&of)
             .copied()
-            .filter(|_| !with_trunks && (has_card || self.server(of).is_some()))
+            .filter(|_| !with_trunks && (has_nic || self.server(of).is_some()))
         {
             Some(account) => drop(self.judge.accounts.insert(new, account)),
             None => self.give_own_trunk(new),
@@ -131,7 +131,7 @@ impl World {
     ) {
         let has_it = |spec: &ServerSpec| {
             let own = spec.addresses().map(|own| AllowedAddress::Range(own.address.into()));
-            let macs = spec.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
+            let macs = spec.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
             own.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|own| own == address)
         };
         let is_given = self.state(side).servers().any(|server| server.id != id && has_it(&server.profile));

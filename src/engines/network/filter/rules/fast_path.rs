@@ -11,7 +11,7 @@ use ipnet::IpNet;
 
 use super::{list, raw_mac};
 use crate::network::filter::access::Access;
-use crate::network::filter::settings::Card;
+use crate::network::filter::settings::FilteredNic;
 
 /// The most addresses of a card and a family that get rules here. The others pass all checks.
 const MAX_ADDRESSES: usize = 4;
@@ -83,7 +83,7 @@ impl Family {
 
 /// The rules that pass a card's ordinary packets. Each one tests the frame's MAC address and type
 /// last, since that is the dearest comparison.
-pub(super) fn sent(card: &Card, access: &Access<'_>) -> Vec<String> {
+pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
     let high: Vec<_> = access.closed_ports().into_iter().filter(|port| *port > LOW_PORTS).collect();
     let mut ports = format!("@th,0,32 & {:#x} != 0", !LOW_PORTS);
     if high.len() <= MAX_COMPARISONS {
@@ -94,8 +94,8 @@ pub(super) fn sent(card: &Card, access: &Access<'_>) -> Vec<String> {
     let mut rules = Vec::new();
     for family in Family::BOTH {
         let (kind, protocol) = if family == Family::V4 { ("0800", "") } else { ("86dd", NO_EXTENSION) };
-        let frame = format!("@ll,48,64 0x{}{kind}", raw_mac(card.mac));
-        for own in card.addresses.iter().filter(|own| family.has(**own)).take(MAX_ADDRESSES) {
+        let frame = format!("@ll,48,64 0x{}{kind}", raw_mac(nic.mac));
+        for own in nic.addresses.iter().filter(|own| family.has(**own)).take(MAX_ADDRESSES) {
             let source = compare(family.offsets().0, "==", own.addr().into());
             for target in open_targets(family, *own, access) {
                 rules.push(format!("{protocol} {source} {target} {ports} {frame} $PASS"));

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use data_encoding::HEXLOWER;
 use ipnet::IpNet;
 
-use super::super::settings::{Card, Settings, TollPrefix};
+use super::super::settings::{FilteredNic, Settings, TollPrefix};
 
 pub(super) const TEMPLATE: &str = include_str!("../trunks.nft");
 pub(super) const TOLLS: &str = include_str!("../tolls.nft");
@@ -49,7 +49,7 @@ pub(super) fn declarations() -> String {
 }
 
 /// The same for a server to which some destinations are closed.
-pub(super) fn toll_declarations(settings: &Settings, card: &Card) -> String {
+pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> String {
     let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
         let digits =
             (text.len()..text.len() + digits).map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
@@ -63,8 +63,8 @@ pub(super) fn toll_declarations(settings: &Settings, card: &Card) -> String {
     } + " fwd to \"$PORT\"";
     TOLLS
         .replace("$STATUS", &HEXLOWER.encode(REFUSAL))
-        .replace("$CARD", &card.mac.to_string())
-        .replace("$BACK", &Vec::from_iter(card.addresses.iter().map(back)).join("\n"))
+        .replace("$CARD", &nic.mac.to_string())
+        .replace("$BACK", &Vec::from_iter(nic.addresses.iter().map(back)).join("\n"))
         .replace("$PREFIXES", &Vec::from_iter(settings.tolls.iter().map(rule)).join("\n"))
         .replace("$ENDINGS", &endings(&settings.emergency_numbers).join("\n"))
         .replace("$INVITES", &invites.join("\n"))

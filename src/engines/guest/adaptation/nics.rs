@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_card_that_keeps_its_name_runs_its_commands_at_the_boot_unless_ifdown_would_delete_it() {
+    fn a_nic_that_keeps_its_name_runs_its_commands_at_the_boot_unless_ifdown_would_delete_it() {
         let settings = |name: &str| {
             let before = format!("allow-hotplug {name}\niface {name} inet dhcp\n pre-up nft -f a\n");
             let (text, _) = adapted_interfaces(&before, Some(name));

@@ -27,7 +27,7 @@ fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunCo
     };
     let mut addresses = addresses.iter().map(config);
     let options = Vec::from_iter(hundredths.map(|hundredths| ServerOption::Cpus(Cpus(hundredths))));
-    RunConfig { card: addresses.next(), more_addresses: addresses.collect(), options, ..host.definition(1) }
+    RunConfig { nic: addresses.next(), more_addresses: addresses.collect(), options, ..host.definition(1) }
 }
 
 /// Its addresses and default routes, as the container sees them.
@@ -44,7 +44,7 @@ fn quota(host: &Host) -> Option<u32> {
 }
 
 #[test]
-fn a_container_gets_cards_addresses_and_a_limit_at_its_start_and_while_it_runs() {
+fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
@@ -114,7 +114,7 @@ fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
 }
 
 #[test]
-fn a_card_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
+fn a_nic_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
@@ -132,12 +132,12 @@ fn a_card_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
 }
 
 #[test]
-fn an_address_that_the_guest_refuses_costs_it_no_card() {
+fn an_address_that_the_guest_refuses_costs_it_no_nic() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
-    let first_card =
+    let first_nic =
         host.shell(1, "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; ip -o link show eth0");
     for _attempt in 0..2 {
         let config = with(&host, &[(0, "10.9.0.1"), (0, "10.9.0.2"), (1, "fd08::1")], None);
@@ -147,12 +147,12 @@ fn an_address_that_the_guest_refuses_costs_it_no_card() {
     assert_eq!(seen(&host), "eth0 10.9.0.1/24, 10.9.0.254");
     assert_eq!(
         (host.shell(1, "ip -o link | grep eth[0-9]@"), host.running()),
-        (first_card, vec![running(1)])
+        (first_nic, vec![running(1)])
     );
 }
 
 #[test]
-fn a_machine_gets_its_cards_and_processors_at_its_start() {
+fn a_machine_gets_its_nics_and_processors_at_its_start() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
@@ -171,8 +171,8 @@ fn a_machine_gets_its_cards_and_processors_at_its_start() {
 }
 
 fn its_gateway_is_asked_for_in_its_name(host: &Host) {
-    let card = with(host, &[(0, "10.9.0.1")], None).card.unwrap();
-    let reply = || check_health(host, &[(1, HealthProbe::Gateway(card.clone()))])[0];
+    let nic = with(host, &[(0, "10.9.0.1")], None).nic.unwrap();
+    let reply = || check_health(host, &[(1, HealthProbe::Gateway(nic.clone()))])[0];
     wait_until("the gateway answers", || reply() == HealthCheckResult::Answered);
     host.run("ip address delete 10.9.0.254/24 dev br9");
     wait_until("the gateway is silent", || reply() == HealthCheckResult::Silent);

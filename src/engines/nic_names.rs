@@ -51,26 +51,26 @@ const SPARE_OFFSET: u16 = 100;
 
 /// A card of the machine that a container once was.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FormerCard {
+pub(crate) struct FormerNic {
     pub(crate) name: String,
     pub(crate) addresses: Vec<IpAddr>,
 }
 
-impl FormerCard {
+impl FormerNic {
     /// Reads a [`GUEST_FILE`], which is untrusted. Its first card is the primary one.
     pub(crate) fn parse_all(text: &str) -> Vec<Self> {
-        let mut cards = Vec::<Self>::new();
+        let mut nics = Vec::<Self>::new();
         for line in text.lines() {
             let mut words = line.split_whitespace();
             let Some(name) = words.next().filter(|name| is_usable(name)) else { continue };
             // A further interface with a name of the administrator's choice may be a tunnel.
-            let is_card = cards.is_empty() || PHYSICAL.iter().any(|start| name.starts_with(start));
-            if is_card && cards.len() < ServerSpec::MAX_NICS && cards.iter().all(|card| card.name != name) {
+            let is_nic = nics.is_empty() || PHYSICAL.iter().any(|start| name.starts_with(start));
+            if is_nic && nics.len() < ServerSpec::MAX_NICS && nics.iter().all(|nic| nic.name != name) {
                 let addresses = words.filter_map(|word| word.parse().ok()).collect();
-                cards.push(Self { name: name.to_owned(), addresses });
+                nics.push(Self { name: name.to_owned(), addresses });
             }
         }
-        cards
+        nics
     }
 }
 
@@ -85,25 +85,25 @@ fn is_usable(name: &str) -> bool {
 
 /// The former names by the numbers of the cards that have them. They last for one run.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CardNames(BTreeMap<u8, String>);
+pub(crate) struct NicNames(BTreeMap<u8, String>);
 
-impl CardNames {
+impl NicNames {
     /// A card gets the name of the former card with its address. With a new address, the primary
     /// card gets that of the former primary one.
-    pub(crate) fn choose(former: &[FormerCard], definition: &RunConfig) -> Self {
-        let addresses = Vec::from_iter(definition.addresses().map(|card| (card.number, card.address.addr())));
+    pub(crate) fn choose(former: &[FormerNic], definition: &RunConfig) -> Self {
+        let addresses = Vec::from_iter(definition.addresses().map(|nic| (nic.number, nic.address.addr())));
         Self::choose_for(former, &addresses)
     }
 
-    fn choose_for(former: &[FormerCard], addresses: &[(u8, IpAddr)]) -> Self {
+    fn choose_for(former: &[FormerNic], addresses: &[(u8, IpAddr)]) -> Self {
         let mut names = Self::default();
         let by_address = addresses.iter().filter_map(|(number, address)| {
-            Some((*number, former.iter().find(|card| card.addresses.contains(address))?))
+            Some((*number, former.iter().find(|nic| nic.addresses.contains(address))?))
         });
         let primary = addresses.first().map_or(0, |(number, _)| *number);
-        for (number, card) in by_address.chain(former.first().map(|card| (primary, card))) {
-            if !names.is_taken(&card.name) {
-                names.0.entry(number).or_insert_with(|| card.name.clone());
+        for (number, nic) in by_address.chain(former.first().map(|nic| (primary, nic))) {
+            if !names.is_taken(&nic.name) {
+                names.0.entry(number).or_insert_with(|| nic.name.clone());
             }
         }
         names
@@ -152,13 +152,13 @@ mod tests {
     fn names(file: &str, addresses: &[(u8, &str)]) -> [String; 2] {
         let addresses =
             Vec::from_iter(addresses.iter().map(|(number, text)| (*number, text.parse().unwrap())));
-        let names = CardNames::choose_for(&FormerCard::parse_all(file), &addresses);
+        let names = NicNames::choose_for(&FormerNic::parse_all(file), &addresses);
         assert_eq!([0, 1].map(|number| names.number_of(&names.name_of(number))), [Some(0), Some(1)]);
         [0, 1].map(|number| names.name_of(number))
     }
 
     #[test]
-    fn a_card_has_the_name_that_its_address_had() {
+    fn a_nic_has_the_name_that_its_address_had() {
         let file = "# comment\nens18 10.0.0.5 fd00::5\r\nens19 10.1.0.5\n";
         assert_eq!(names(file, &[(0, "10.0.0.5"), (1, "10.1.0.5")]), ["ens18", "ens19"]);
         assert_eq!(names(file, &[(0, "10.1.0.5")]), ["ens19", "eth1"]);
