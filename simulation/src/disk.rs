@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use consensus::core::{PersistJob, Restored};
+use consensus::core::{PersistRequest, Restored};
 use consensus::rt::writer::{Gathered, WriterError, write_hard_state};
 use log_format::disk::{Disk as _, DiskError, Fault, MemoryDisk};
 use log_format::ids::{HostId, LogIndex};
@@ -197,7 +197,7 @@ pub(crate) struct Drive {
     file_bytes: u64,
     ack_mode: AckMode,
     wal: Option<Wal<MemoryDisk>>,
-    queue: VecDeque<PersistJob>,
+    queue: VecDeque<PersistRequest>,
     in_flight: Option<Gathered>,
     hard_state: HardState,
     durable: u64,
@@ -295,8 +295,8 @@ impl Drive {
     }
 
     /// Queues a job.
-    pub(crate) fn submit(&mut self, job: PersistJob) {
-        self.queue.push_back(job);
+    pub(crate) fn submit(&mut self, request: PersistRequest) {
+        self.queue.push_back(request);
     }
 
     /// Whether a job is queued and the writer is free.
@@ -313,22 +313,22 @@ impl Drive {
     pub(crate) fn take(&mut self) -> Released {
         let (mut gathered, mut early) = (Gathered::default(), Vec::new());
         while !gathered.is_full()
-            && let Some(mut job) = self.queue.pop_front_if(|job| gathered.takes(job))
+            && let Some(mut request) = self.queue.pop_front_if(|request| gathered.takes(request))
         {
             if self.ack_mode == AckMode::AcksBeforeSync {
                 early.extend(
-                    std::mem::take(&mut job.then)
+                    std::mem::take(&mut request.then)
                         .into_iter()
                         .map(|(to, message)| (to, PeerMessage::Raft(message))),
                 );
-                self.durable = self.durable.max(job.number);
+                self.durable = self.durable.max(request.number);
             }
-            if let Some((position, _)) = job.reset {
+            if let Some((position, _)) = request.reset {
                 // Acknowledged entries after it belonged to a former leader, since the log may be
                 // reset at any moment.
                 self.held.last = self.held.last.min(position);
             }
-            gathered.add(job);
+            gathered.add(request);
         }
         self.in_flight = Some(gathered);
         Released { messages: early }

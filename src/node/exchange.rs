@@ -1,6 +1,6 @@
 //! What a node is told, and what it asks of its shell.
 
-use consensus::core::{CoreError, Halt, PersistJob, Ticket};
+use consensus::core::{CoreError, Halt, PersistRequest, Ticket};
 use consensus::rt::transport::{PeerMessage, TwinSign};
 use log_format::envelope::EnvelopeError;
 use log_format::event::AttackCount;
@@ -152,7 +152,7 @@ pub enum Output {
         message: PeerMessage,
     },
     /// Give to the writer.
-    Persist(PersistJob),
+    Persist(PersistRequest),
     /// Give to the spool; answered by [`Spooled::Durable`].
     Spool(SpoolRecord),
     /// The log has this host's observations up to there: the spool may forget them.

@@ -472,7 +472,7 @@ impl Node {
                 Effect::Send { to, message } => {
                     outputs.push(Output::Send { to, message: PeerMessage::Raft(message) });
                 }
-                Effect::Persist(job) => outputs.push(Output::Persist(job)),
+                Effect::Persist(request) => outputs.push(Output::Persist(request)),
                 Effect::Committed { upto } => self.committed(upto, outputs),
                 Effect::Proposed { ticket, at } => self.note_proposed(ticket, at),
                 Effect::Refused { ticket, reason } => self.note_refused(ticket, reason, outputs),

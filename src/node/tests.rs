@@ -65,11 +65,11 @@ fn commands_that_come_while_the_log_writes_are_written_together() {
     let mut written_after = |input: Input| {
         let mut outputs = Vec::new();
         node.handle_all([input], now, &mut outputs);
-        let jobs = outputs.into_iter().filter_map(|output| {
-            let Output::Persist(job) = output else { return None };
-            (!job.entries.is_empty()).then_some((job.number, job.entries.len()))
+        let requests = outputs.into_iter().filter_map(|output| {
+            let Output::Persist(request) = output else { return None };
+            (!request.entries.is_empty()).then_some((request.number, request.entries.len()))
         });
-        jobs.collect::<Vec<_>>()
+        requests.collect::<Vec<_>>()
     };
     let submit = |number: u8| {
         let body = block(&format!("192.0.2.{number}"));
@@ -555,11 +555,11 @@ impl Host {
             }
             Output::SpoolTaken { .. } => Vec::new(),
             Output::ReadSpool { .. } => panic!("everything fits into memory"),
-            Output::Persist(job) => {
-                self.hard_state = job.hard_state.unwrap_or(self.hard_state);
-                append(&mut self.wal, self.hard_state, &job.entries);
-                waiting.push_back((id, Input::Persisted { number: job.number }));
-                job.then.into_iter().map(|(to, message)| (to, PeerMessage::Raft(message))).collect()
+            Output::Persist(request) => {
+                self.hard_state = request.hard_state.unwrap_or(self.hard_state);
+                append(&mut self.wal, self.hard_state, &request.entries);
+                waiting.push_back((id, Input::Persisted { number: request.number }));
+                request.then.into_iter().map(|(to, message)| (to, PeerMessage::Raft(message))).collect()
             }
             Output::Reply { ticket, outcome } => {
                 assert_eq!(self.replies.insert(ticket, outcome), None, "answered twice");

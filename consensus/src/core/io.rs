@@ -112,7 +112,7 @@ pub enum Effect {
         message: Box<Message>,
     },
     /// Pass to the writer, in order. It answers with [`Input::Persisted`].
-    Persist(PersistJob),
+    Persist(PersistRequest),
     /// Every entry up to here is committed and can be read with
     /// [`Core::entries`](super::Core::entries).
     Committed {
@@ -239,7 +239,7 @@ pub enum Halt {
 
 /// A job of the writer. Nothing that depends on it may leave this host before it is durable.
 #[derive(Debug, Clone)]
-pub struct PersistJob {
+pub struct PersistRequest {
     /// Strictly increasing, possibly with gaps.
     pub number: u64,
     /// If set, first restart the log, empty, after this position and with these members, because a

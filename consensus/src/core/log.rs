@@ -91,7 +91,7 @@ pub(super) struct Log {
 struct Cached {
     entry: Entry,
     /// The persist job that makes it durable.
-    job: u64,
+    request: u64,
 }
 
 impl Log {
@@ -144,7 +144,7 @@ impl Log {
 
     /// Makes entries readable that job `job` is going to write. Overwrites all from the first one's
     /// index on.
-    pub(super) fn append(&mut self, entries: &[Entry], job: u64) {
+    pub(super) fn append(&mut self, entries: &[Entry], request: u64) {
         let Some(first) = entries.first() else { return };
         while self.end() > first.index {
             let Some(cached) = self.tail.pop_back() else {
@@ -155,7 +155,7 @@ impl Log {
         }
         for entry in entries {
             self.tail_bytes += cost(entry);
-            self.tail.push_back(Cached { entry: entry.clone(), job });
+            self.tail.push_back(Cached { entry: entry.clone(), request });
         }
     }
 
@@ -167,7 +167,7 @@ impl Log {
                 true => u64::MAX,
                 false => persisted,
             };
-            let Some(cached) = self.tail.pop_front_if(|cached| cached.job <= persisted) else {
+            let Some(cached) = self.tail.pop_front_if(|cached| cached.request <= persisted) else {
                 return;
             };
             self.tail_bytes -= cost(&cached.entry);

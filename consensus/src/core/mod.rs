@@ -45,7 +45,7 @@ use self::stall::Stall;
 
 pub use self::config::{CoreConfig, CoreError, MAX_PROPOSAL_BYTES, Restored};
 pub use self::entry::members_after;
-pub use self::io::{Effect, Halt, Input, PersistJob, Proposal, Refusal, Role, Status, Ticket};
+pub use self::io::{Effect, Halt, Input, PersistRequest, Proposal, Refusal, Role, Status, Ticket};
 pub use self::log::EntryReader;
 pub use self::promise::Promise;
 pub use self::snapshot::{MAX_MANIFEST_BYTES, SNAPSHOT_TICKS, SnapshotPoint};

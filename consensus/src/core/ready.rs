@@ -14,7 +14,7 @@ use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeV2, Entry, EntryType, Message};
 use raft::{Ready, StateRole};
 
-use super::io::{Effect, PersistJob};
+use super::io::{Effect, PersistRequest};
 use super::proven::Changes;
 use super::snapshot::SnapshotPoint;
 use super::{Core, entry, split};
@@ -80,7 +80,7 @@ impl Progress {
     /// as durable once all earlier ones are.
     pub(super) fn persisted(&mut self, number: u64) -> u64 {
         self.persisted = self.persisted.max(number);
-        let done = self.syncing.iter().filter(|(job, _)| *job <= self.persisted);
+        let done = self.syncing.iter().filter(|(request, _)| *request <= self.persisted);
         self.durable_commit = done.map(|(_, commit)| *commit).fold(self.durable_commit, LogIndex::max);
         if self.idle() { self.last } else { self.persisted }
     }
@@ -121,8 +121,8 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
         effects.extend(tickets.into_iter().map(|ticket| Effect::ReadReady { ticket, index }));
     }
     // 6. The job for the writer, with the messages that leave once it is durable.
-    let job = PersistJob { reset, ..job(core, &mut ready, entries, conf_state) };
-    submit(core, job, effects);
+    let request = PersistRequest { reset, ..request(core, &mut ready, entries, conf_state) };
+    submit(core, request, effects);
     // 7. Raft continues while the write is in progress.
     core.node.advance_append_async(ready);
     // 8. With no write in progress, a `Ready` without one is durable at once.
@@ -207,7 +207,7 @@ fn apply(core: &mut Core, entry: &Entry) -> Option<ConfState> {
     }
 }
 
-fn job(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: Option<ConfState>) -> PersistJob {
+fn request(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: Option<ConfState>) -> PersistRequest {
     let raft = &core.node.raft;
     // The written commit index never exceeds the written membership. After a crash, raft starts
     // from both and applies only later entries again.
@@ -224,7 +224,7 @@ fn job(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: Opti
     let changed = std::mem::replace(&mut core.progress.hard_state, hard_state) != hard_state;
     let durability =
         if ready.must_sync() || conf_state.is_some() { Durability::Sync } else { Durability::Later };
-    PersistJob {
+    PersistRequest {
         number: ready.number(),
         reset: None,
         entries: entries.into_iter().map(entry::from_raft).collect(),
@@ -235,40 +235,40 @@ fn job(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: Opti
     }
 }
 
-fn submit(core: &mut Core, mut job: PersistJob, effects: &mut Vec<Effect>) {
+fn submit(core: &mut Core, mut request: PersistRequest, effects: &mut Vec<Effect>) {
     #[cfg(bug = "send_before_persist")]
     if log_format::planted::is_on("send_before_persist") {
-        effects.extend(job.then.drain(..).map(|(to, message)| Effect::Send { to, message }));
+        effects.extend(request.then.drain(..).map(|(to, message)| Effect::Send { to, message }));
     }
     let progress = &mut core.progress;
-    progress.last = job.number;
-    if job.durability == Durability::Later && progress.idle() {
+    progress.last = request.number;
+    if request.durability == Durability::Later && progress.idle() {
         // Everything that these messages depend on is durable.
-        effects.extend(job.then.drain(..).map(|(to, message)| Effect::Send { to, message }));
-        if job.hard_state.is_some() {
-            effects.push(Effect::Persist(job));
+        effects.extend(request.then.drain(..).map(|(to, message)| Effect::Send { to, message }));
+        if request.hard_state.is_some() {
+            effects.push(Effect::Persist(request));
         }
         return;
     }
-    let empty = job.durability == Durability::Later && job.hard_state.is_none() && job.then.is_empty();
+    let empty = request.durability == Durability::Later && request.hard_state.is_none() && request.then.is_empty();
     if empty {
         return;
     }
-    progress.submitted = job.number;
-    if job.durability == Durability::Sync {
-        let ([oldest, newest], own) = (&mut progress.syncing, (job.number, progress.hard_state.commit));
+    progress.submitted = request.number;
+    if request.durability == Durability::Sync {
+        let ([oldest, newest], own) = (&mut progress.syncing, (request.number, progress.hard_state.commit));
         *newest = own;
         if oldest.0 <= progress.persisted {
             *oldest = own;
         }
     }
-    if !job.entries.is_empty() || job.reset.is_some() {
-        progress.entries = job.number;
+    if !request.entries.is_empty() || request.reset.is_some() {
+        progress.entries = request.number;
     }
-    if job.reset.is_some() {
-        progress.reset = job.number;
+    if request.reset.is_some() {
+        progress.reset = request.number;
     }
-    effects.push(Effect::Persist(job));
+    effects.push(Effect::Persist(request));
 }
 
 fn send_all(messages: Vec<Message>) -> impl Iterator<Item = Effect> {

@@ -67,7 +67,7 @@ fn proposals_of_one_turn_share_one_message_for_each_follower() {
     let tickets = cluster.propose(host(1), &[b"x".as_slice(); 500]);
     let appends = cluster.network.iter().filter(|letter| !letter.message.entries.is_empty());
     assert_eq!(appends.count(), 2);
-    assert_eq!(cluster.hosts[&host(1)].jobs.len(), 1);
+    assert_eq!(cluster.hosts[&host(1)].requests.len(), 1);
     cluster.settle();
     assert_eq!(cluster.data(host(3)).len(), 500);
     // The entries to each follower, then the commit index to each.
@@ -136,11 +136,11 @@ fn a_follower_answers_only_once_its_entries_are_durable() {
     cluster.propose(host(1), &[b"x"]);
     cluster.settle();
     let follower = &cluster.hosts[&host(2)];
-    let job = follower.jobs.front().unwrap();
-    assert_eq!(job.durability, Durability::Sync);
-    assert_eq!(job.then.len(), 1);
-    assert_eq!(job.then[0].1.msg_type, MessageType::MsgAppendResponse);
-    assert_eq!(job.entries.last().unwrap().data, b"x");
+    let request = follower.requests.front().unwrap();
+    assert_eq!(request.durability, Durability::Sync);
+    assert_eq!(request.then.len(), 1);
+    assert_eq!(request.then[0].1.msg_type, MessageType::MsgAppendResponse);
+    assert_eq!(request.entries.last().unwrap().data, b"x");
     let matched = cluster.status(host(1)).progress;
     assert_eq!(matched, [(host(2), index(1)), (host(3), index(2))]);
 }
@@ -167,9 +167,9 @@ fn a_vote_leaves_only_once_it_is_durable() {
     cluster.settle();
     // The pre-vote binds no host and is answered at once. The vote waits.
     assert_eq!(cluster.status(host(1)).role, Role::Candidate);
-    let job = cluster.hosts[&host(2)].jobs.back().unwrap();
-    assert_eq!(job.hard_state.unwrap().vote, Some(host(1)));
-    assert_eq!(job.then[0].1.msg_type, MessageType::MsgRequestVoteResponse);
+    let request = cluster.hosts[&host(2)].requests.back().unwrap();
+    assert_eq!(request.hard_state.unwrap().vote, Some(host(1)));
+    assert_eq!(request.then[0].1.msg_type, MessageType::MsgRequestVoteResponse);
     cluster.write(host(2));
     cluster.settle();
     assert_eq!(cluster.status(host(1)).role, Role::Leader);
@@ -472,7 +472,7 @@ fn large_appends_are_split() {
     let mut largest = 0;
     for _ in 0..6 {
         [1, 2, 3].map(host).into_iter().for_each(|id| cluster.input(id, Input::Tick));
-        while !cluster.network.is_empty() || cluster.hosts.values().any(|host| !host.jobs.is_empty()) {
+        while !cluster.network.is_empty() || cluster.hosts.values().any(|host| !host.requests.is_empty()) {
             [1, 2, 3].map(host).into_iter().for_each(|id| cluster.write(id));
             if let Some(letter) = cluster.network.pop_front() {
                 largest = largest.max(letter.message.entries.iter().map(|entry| entry.data.len()).sum());

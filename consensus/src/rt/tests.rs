@@ -272,7 +272,7 @@ impl Driver {
                 let delivery = self.peers.send(to, PeerMessage::Raft(message));
                 return (delivery != Delivery::Queued).then_some(Input::Unreachable { host: to });
             }
-            Effect::Persist(job) => self.writer.submit(job),
+            Effect::Persist(request) => self.writer.submit(request),
             Effect::Committed { upto } => self.read_up_to(upto),
             Effect::LeaderReady { .. } => drop(self.leader.send_replace(Some(self.host))),
             Effect::LeaderLost { .. } => {

@@ -26,11 +26,11 @@ use raft::eraftpb::Message;
 pub use self::gather::{Gathered, WriterError, write_hard_state};
 pub use self::held::HeldCommit;
 use self::spares::Spares;
-use crate::core::PersistJob;
+use crate::core::PersistRequest;
 
 /// Maximum number of queued jobs. A turn of the driver makes a few at most. If the disk is this far
 /// behind, the driver waits too.
-const MAX_JOBS: usize = 1_024;
+const MAX_REQUESTS: usize = 1_024;
 /// One idle step.
 const IDLE_STEP: Duration = Duration::from_millis(10);
 /// Idle steps after which a commit index is written in a batch of its own, besides the one that it
@@ -40,7 +40,7 @@ const IDLE_STEPS_TO_COMMIT: u32 = 4;
 
 /// The driver's handle of the writer.
 pub struct Writer {
-    jobs: Option<SyncSender<PersistJob>>,
+    requests: Option<SyncSender<PersistRequest>>,
     durable: Arc<Durable>,
     thread: Option<JoinHandle<()>>,
 }
@@ -74,21 +74,21 @@ impl Writer {
         output: impl FnMut(HostId, Box<Message>) + Send + 'static,
         wake: impl FnMut() + Send + 'static,
     ) -> io::Result<Self> {
-        let (jobs, waiting) = sync_channel(MAX_JOBS);
+        let (requests, waiting) = sync_channel(MAX_REQUESTS);
         let durable = Arc::new(Durable::default());
         let spares = Spares::start(wal.spare_maker())?;
         let writing = Writing::new(wal, (waiting, spares), Arc::clone(&durable), output, wake);
         let thread = std::thread::Builder::new()
             .name("wal-writer".to_owned())
             .spawn(move || writing.run_or_abort())?;
-        Ok(Self { jobs: Some(jobs), durable, thread: Some(thread) })
+        Ok(Self { requests: Some(requests), durable, thread: Some(thread) })
     }
 
     /// Queues a job. Blocks while the queue is full.
-    pub fn submit(&self, job: PersistJob) {
-        if let Some(jobs) = &self.jobs {
+    pub fn submit(&self, request: PersistRequest) {
+        if let Some(requests) = &self.requests {
             // The thread ends only after this handle was dropped, or with the process.
-            let _ = jobs.send(job);
+            let _ = requests.send(request);
         }
     }
 
@@ -122,7 +122,7 @@ impl Writer {
     }
 
     fn finish(&mut self) {
-        self.jobs = None;
+        self.requests = None;
         if let Some(thread) = self.thread.take() {
             // The panic hook has reported the panic of the thread.
             let _ = thread.join();
@@ -140,14 +140,14 @@ struct Writing<D: Disk, O, W> {
     // Declared before the log, whose lock must outlive it.
     spares: Spares,
     wal: Wal<D>,
-    jobs: Receiver<PersistJob>,
+    requests: Receiver<PersistRequest>,
     durable: Arc<Durable>,
     output: O,
     wake: W,
     /// The newest hard state, durable or not.
     hard_state: HardState,
     /// Taken from the queue, but written on its own.
-    held: Option<PersistJob>,
+    held: Option<PersistRequest>,
     /// Entries below this index were removed.
     retired_below: u64,
     /// The last file that was written.
@@ -162,7 +162,7 @@ where
 {
     fn new(
         wal: Wal<D>,
-        (jobs, spares): (Receiver<PersistJob>, Spares),
+        (requests, spares): (Receiver<PersistRequest>, Spares),
         durable: Arc<Durable>,
         output: O,
         wake: W,
@@ -170,7 +170,7 @@ where
         let hard_state = wal.durable_hard_state();
         durable.commit.store(hard_state.commit.get(), Ordering::Release);
         let file = wal.current_file();
-        Self { spares, wal, jobs, durable, output, wake, hard_state, held: None, retired_below: 0, file }
+        Self { spares, wal, requests, durable, output, wake, hard_state, held: None, retired_below: 0, file }
     }
 
     fn run_or_abort(self) {
@@ -191,17 +191,17 @@ where
     }
 
     /// Waits for a job and does small tasks meanwhile; `None` once there will be no more.
-    fn wait(&mut self) -> Result<Option<PersistJob>, WriterError> {
+    fn wait(&mut self) -> Result<Option<PersistRequest>, WriterError> {
         if let Some(held) = self.held.take() {
             return Ok(Some(held));
         }
         let mut idle_steps = 0_u32;
         loop {
             if !self.commit_waits() {
-                return Ok(self.jobs.recv().ok());
+                return Ok(self.requests.recv().ok());
             }
-            match self.jobs.recv_timeout(IDLE_STEP) {
-                Ok(job) => return Ok(Some(job)),
+            match self.requests.recv_timeout(IDLE_STEP) {
+                Ok(request) => return Ok(Some(request)),
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
                 Err(RecvTimeoutError::Timeout) => idle_steps = idle_steps.saturating_add(1),
             }
@@ -213,17 +213,17 @@ where
 
     /// Combines all queued jobs. A reset starts a batch of its own, so that jobs acknowledged
     /// before it are also written before it.
-    fn gather(&mut self, first: PersistJob) -> Gathered {
+    fn gather(&mut self, first: PersistRequest) -> Gathered {
         let mut gathered = Gathered::default();
         gathered.add(first);
         while !gathered.is_full()
-            && let Ok(job) = self.jobs.try_recv()
+            && let Ok(request) = self.requests.try_recv()
         {
-            if !gathered.takes(&job) {
-                self.held = Some(job);
+            if !gathered.takes(&request) {
+                self.held = Some(request);
                 break;
             }
-            gathered.add(job);
+            gathered.add(request);
         }
         gathered
     }

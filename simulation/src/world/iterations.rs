@@ -73,9 +73,9 @@ impl World {
                 self.hosts.get_mut(&id).into_iter().for_each(|host| host.converge(&plan))
             }
             Output::Retire { below, erased } => self.order_retirement(id, below, erased),
-            Output::Persist(job) => {
+            Output::Persist(request) => {
                 if let Some(host) = self.hosts.get_mut(&id) {
-                    host.drive.submit(job);
+                    host.drive.submit(request);
                 }
             }
             Output::Reply { ticket, outcome } => {

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use consensus::core::PersistJob;
+use consensus::core::PersistRequest;
 use consensus::rt::writer::Writer;
 use log_format::disk::StdDisk;
 use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, Term};
@@ -205,7 +205,7 @@ impl Contender for Producers {
             while under_way.len() < self.producers && started.elapsed() < span {
                 self.submitted += 1;
                 under_way.push_back((self.submitted, Instant::now()));
-                self.writer.submit(job(self.submitted));
+                self.writer.submit(request(self.submitted));
             }
             if under_way.is_empty() {
                 break;
@@ -221,9 +221,9 @@ impl Contender for Producers {
     }
 }
 
-fn job(number: u64) -> PersistJob {
+fn request(number: u64) -> PersistRequest {
     let term = Term::new(1);
-    PersistJob {
+    PersistRequest {
         number,
         reset: None,
         entries: vec![LogEntry {

@@ -17,7 +17,7 @@ use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
 use super::inbox::{Commands, Message, Receiver};
 use super::state::SharedState;
-use super::storage::chapters::{self, ChapterJob};
+use super::storage::chapters::{self, ChapterRequest};
 use super::storage::checkpoints;
 use super::storage::spool::SpoolHandle;
 
@@ -104,8 +104,8 @@ impl Driver {
             self.node.end_iteration(now, &mut outputs);
             outputs.drain(..).try_for_each(|output| self.execute(output, now))?;
             self.gathers_until = self.node.gathers_until(now);
-            if let Some(job) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
-                self.sinks.writer.submit(job);
+            if let Some(request) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
+                self.sinks.writer.submit(request);
             }
             // Comes last, so that woken tasks find members and authorities of these entries.
             let applied = self.applied;
@@ -176,9 +176,9 @@ impl Driver {
             Output::Spool(record) => self.sinks.spool.append(record),
             Output::SpoolTaken { upto } => self.sinks.spool.taken(upto),
             Output::ReadSpool { from, most } => self.sinks.spool.read(from, most),
-            Output::Persist(job) => {
-                if let Some(job) = self.held.pass(job, now.monotonic) {
-                    self.sinks.writer.submit(job);
+            Output::Persist(request) => {
+                if let Some(request) = self.held.pass(request, now.monotonic) {
+                    self.sinks.writer.submit(request);
                 }
             }
             Output::Reply { ticket, outcome } => self.replies.push((ticket, outcome)),
@@ -203,15 +203,15 @@ impl Driver {
                 shared.members.send_replace(members);
             }
             Output::Trust(trust) => drop(shared.trust.send_replace(trust)),
-            Output::Seal(order) => self.sinks.chapters.submit(ChapterJob::Seal(Box::new(order))),
-            Output::Count(order) => self.sinks.chapters.submit(ChapterJob::Count(order)),
+            Output::Seal(order) => self.sinks.chapters.submit(ChapterRequest::Seal(Box::new(order))),
+            Output::Count(order) => self.sinks.chapters.submit(ChapterRequest::Count(order)),
             Output::Erase(order) => {
                 shared.erased.send_replace(self.applied);
                 self.sinks.spool.leave_behind();
-                self.sinks.chapters.submit(ChapterJob::Erase(order));
+                self.sinks.chapters.submit(ChapterRequest::Erase(order));
             }
-            Output::Fetch(order) => self.sinks.chapters.submit(ChapterJob::Fetch(order)),
-            Output::Housekeeping(housekeeping) => self.sinks.chapters.submit(ChapterJob::Chore(housekeeping)),
+            Output::Fetch(order) => self.sinks.chapters.submit(ChapterRequest::Fetch(order)),
+            Output::Housekeeping(housekeeping) => self.sinks.chapters.submit(ChapterRequest::Chore(housekeeping)),
             Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
                 self.sinks.writer.leave_behind(erased);

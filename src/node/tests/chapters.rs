@@ -92,13 +92,13 @@ fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
         let mut outputs = Vec::new();
         host.node.handle_all([input], at(now), &mut outputs);
         for output in outputs {
-            let Output::Persist(job) = output else {
+            let Output::Persist(request) = output else {
                 done.push(output);
                 continue;
             };
-            host.hard_state = job.hard_state.unwrap_or(host.hard_state);
-            append(&mut host.wal, host.hard_state, &job.entries);
-            inputs.push_back(Input::Persisted { number: job.number });
+            host.hard_state = request.hard_state.unwrap_or(host.hard_state);
+            append(&mut host.wal, host.hard_state, &request.entries);
+            inputs.push_back(Input::Persisted { number: request.number });
         }
     }
     done

@@ -49,12 +49,12 @@ fn a_refusal_waits_for_what_it_rests_on_also_behind_a_change_of_members() {
         outputs
     };
     let written = |outputs: Vec<Output>| -> (u64, EntryKind) {
-        let job = outputs.into_iter().find_map(|output| {
-            let Output::Persist(job) = output else { return None };
-            (!job.entries.is_empty()).then_some(job)
+        let request = outputs.into_iter().find_map(|output| {
+            let Output::Persist(request) = output else { return None };
+            (!request.entries.is_empty()).then_some(request)
         });
-        let job = job.expect("something is written");
-        (job.number, job.entries.first().expect("an entry").kind)
+        let request = request.expect("something is written");
+        (request.number, request.entries.first().expect("an entry").kind)
     };
     let refused = |outputs: &[Output]| {
         let is_refused =

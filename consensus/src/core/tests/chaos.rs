@@ -65,14 +65,14 @@ impl Chaos {
             94..95 => self.crash(id),
             95..96 => self.cut_or_join(id),
             96..97 => self.cluster.input(id, Input::Campaign),
-            97..99 => self.odd_jobs(id),
+            97..99 => self.odd_requests(id),
             _ => self.lose(),
         }
         self.check(id);
     }
 
     /// Transfers, truncated logs, and fetches that succeed or fail.
-    fn odd_jobs(&mut self, id: HostId) {
+    fn odd_requests(&mut self, id: HostId) {
         match self.random.next() % 5 {
             4 => self.cluster.input(id, Input::Unreachable { host: self.hosts[0] }),
             0 => self.cluster.input(id, Input::Transfer { to: self.hosts[1] }),

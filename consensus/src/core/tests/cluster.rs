@@ -17,7 +17,7 @@ use log_format::wal::{
 use raft::eraftpb::{Message, MessageType};
 
 use crate::core::{
-    Core, CoreConfig, Effect, Input, PersistJob, Proposal, Restored, Role, SnapshotPoint, Status, Ticket,
+    Core, CoreConfig, Effect, Input, PersistRequest, Proposal, Restored, Role, SnapshotPoint, Status, Ticket,
 };
 
 const DATA: &str = "/data";
@@ -36,7 +36,7 @@ pub(super) struct Host {
     wal: Wal<MemoryDisk>,
     hard_state: HardState,
     /// Jobs of the writer that are not written yet.
-    pub(super) jobs: VecDeque<PersistJob>,
+    pub(super) requests: VecDeque<PersistRequest>,
     /// Whether the writer works.
     pub(super) writes: bool,
     /// All effects except messages and jobs.
@@ -147,7 +147,7 @@ impl Cluster {
             disk,
             wal,
             hard_state,
-            jobs: VecDeque::new(),
+            requests: VecDeque::new(),
             writes: true,
             told: Vec::new(),
             read: self.read_chapters(base),
@@ -193,7 +193,7 @@ impl Cluster {
             }
             match effect {
                 Effect::Send { to, message } => self.network.push_back(InFlight { from: id, to, message }),
-                Effect::Persist(job) => host.jobs.push_back(job),
+                Effect::Persist(request) => host.requests.push_back(request),
                 Effect::Committed { .. } => {
                     host.told.push(effect);
                     self.archive.extend(host.catch_up());
@@ -268,9 +268,9 @@ impl Cluster {
     /// Completes one job of the host's writer. Returns whether there was one.
     pub(super) fn write_one(&mut self, id: HostId) -> bool {
         let host = self.hosts.get_mut(&id).unwrap();
-        let Some(job) = host.jobs.pop_front() else { return false };
-        let number = job.number;
-        let then = host.write(job);
+        let Some(request) = host.requests.pop_front() else { return false };
+        let number = request.number;
+        let then = host.write(request);
         self.input(id, Input::Persisted { number });
         let in_flight = |(to, message)| InFlight { from: id, to, message };
         self.network.extend(then.into_iter().map(in_flight));
@@ -289,7 +289,7 @@ impl Cluster {
     /// Writes and delivers until there is nothing left to do.
     pub(super) fn settle(&mut self) {
         for _ in 0..1_000_000 {
-            let writing = self.hosts.iter().find(|(_, host)| host.writes && !host.jobs.is_empty());
+            let writing = self.hosts.iter().find(|(_, host)| host.writes && !host.requests.is_empty());
             if let Some(id) = writing.map(|(id, _)| *id) {
                 self.write(id);
             } else if let Some(in_flight) = self.network.pop_front() {
@@ -358,23 +358,23 @@ impl Cluster {
 
 impl Host {
     /// Does the writer's work for one job.
-    fn write(&mut self, job: PersistJob) -> Vec<(HostId, Box<Message>)> {
-        let changed = job.hard_state.is_some() || job.conf_state.is_some() || !job.entries.is_empty();
-        self.hard_state = job.hard_state.unwrap_or(self.hard_state);
-        if let Some((position, members)) = &job.reset {
+    fn write(&mut self, request: PersistRequest) -> Vec<(HostId, Box<Message>)> {
+        let changed = request.hard_state.is_some() || request.conf_state.is_some() || !request.entries.is_empty();
+        self.hard_state = request.hard_state.unwrap_or(self.hard_state);
+        if let Some((position, members)) = &request.reset {
             self.wal.reset(*position, members, self.hard_state).unwrap();
         }
         if changed {
             let batch = Batch {
                 hard_state: self.hard_state,
-                entries: &job.entries,
-                conf_state: job.conf_state.as_ref(),
-                durability: job.durability,
+                entries: &request.entries,
+                conf_state: request.conf_state.as_ref(),
+                durability: request.durability,
             };
             self.wal.append(&batch).unwrap();
         }
         self.wal.retire(self.retire_below).unwrap();
-        job.then
+        request.then
     }
 
     /// Reads new committed entries in small steps and returns them.

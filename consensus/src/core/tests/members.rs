@@ -180,8 +180,8 @@ fn a_host_with_two_unapplied_changes_applies_the_first() {
     for _ in 0..40 {
         core.handle(Input::Tick, &mut effects);
         for effect in std::mem::take(&mut effects) {
-            if let Effect::Persist(job) = effect {
-                core.handle(Input::Persisted { number: job.number }, &mut effects);
+            if let Effect::Persist(request) = effect {
+                core.handle(Input::Persisted { number: request.number }, &mut effects);
             } else if let Effect::Send { to, message } = effect
                 && message.msg_type == MessageType::MsgRequestPreVote
             {

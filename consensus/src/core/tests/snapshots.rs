@@ -73,12 +73,12 @@ fn a_snapshot_is_acknowledged_only_after_the_log_was_reset() {
     cluster.hosts.get_mut(&host(3)).unwrap().writes = false;
     cluster.fetched(host(3));
     cluster.ticks(3);
-    let job = cluster.hosts[&host(3)].jobs.iter().find(|job| job.reset.is_some()).unwrap();
-    let (at, members) = job.reset.clone().unwrap();
+    let request = cluster.hosts[&host(3)].requests.iter().find(|request| request.reset.is_some()).unwrap();
+    let (at, members) = request.reset.clone().unwrap();
     assert_eq!((at.index, members), (index(11), ConfState::new([1, 2, 3].map(host), [])));
-    assert_eq!(job.hard_state.unwrap().commit, index(11));
-    assert_eq!(job.durability, Durability::Sync);
-    assert_eq!(job.then[0].1.msg_type, MessageType::MsgAppendResponse);
+    assert_eq!(request.hard_state.unwrap().commit, index(11));
+    assert_eq!(request.durability, Durability::Sync);
+    assert_eq!(request.then[0].1.msg_type, MessageType::MsgAppendResponse);
     assert_eq!(cluster.status(host(1)).progress[1], (host(3), index(1)));
     cluster.hosts.get_mut(&host(3)).unwrap().writes = true;
     cluster.ticks(3);

@@ -6,7 +6,7 @@ use log_format::ids::{HostId, LogIndex};
 use log_format::wal::{AppendError, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Wal};
 use raft::eraftpb::Message;
 
-use crate::core::PersistJob;
+use crate::core::PersistRequest;
 
 /// Size of a batch: a good part of what a disk writes in a second, and half of the largest possible
 /// batch.
@@ -60,13 +60,13 @@ pub struct Gathered {
 impl Gathered {
     /// Whether this job may join the others. A reset starts a batch of its own, so that jobs
     /// acknowledged before it are also written before it.
-    pub fn takes(&self, job: &PersistJob) -> bool {
-        self.number == 0 || job.reset.is_none()
+    pub fn takes(&self, request: &PersistRequest) -> bool {
+        self.number == 0 || request.reset.is_none()
     }
 
     /// Adds the next job.
-    pub fn add(&mut self, job: PersistJob) {
-        let PersistJob { number, reset, entries, hard_state, conf_state, durability, then } = job;
+    pub fn add(&mut self, request: PersistRequest) {
+        let PersistRequest { number, reset, entries, hard_state, conf_state, durability, then } = request;
         self.reset = reset.or_else(|| self.reset.take());
         self.number = self.number.max(number);
         if let Some(first) = entries.first() {

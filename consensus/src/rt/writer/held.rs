@@ -6,24 +6,24 @@ use std::time::Duration;
 use log_format::wal::Durability;
 
 use super::IDLE_STEP;
-use crate::core::PersistJob;
+use crate::core::PersistRequest;
 
 /// The newest job with only a commit index, and when the writer must get it.
 #[derive(Debug, Default)]
-pub struct HeldCommit(Option<(PersistJob, Duration)>);
+pub struct HeldCommit(Option<(PersistRequest, Duration)>);
 
 impl HeldCommit {
     /// Takes the next job, and returns it unless it can wait. It replaces a held job: its number is
     /// higher, and it gets that job's hard state if it has no newer one.
-    pub fn pass(&mut self, mut job: PersistJob, now: Duration) -> Option<PersistJob> {
+    pub fn pass(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
         let due = self.due().unwrap_or(now + IDLE_STEP);
-        job.hard_state = job.hard_state.or(self.0.take().and_then(|(held, _)| held.hard_state));
-        let PersistJob { number: _, reset, entries, hard_state: _, conf_state, durability, then } = &job;
+        request.hard_state = request.hard_state.or(self.0.take().and_then(|(held, _)| held.hard_state));
+        let PersistRequest { number: _, reset, entries, hard_state: _, conf_state, durability, then } = &request;
         let has_more = reset.is_some() || conf_state.is_some() || !entries.is_empty() || !then.is_empty();
         if has_more || *durability == Durability::Sync {
-            return Some(job);
+            return Some(request);
         }
-        self.0 = Some((job, due));
+        self.0 = Some((request, due));
         None
     }
 
@@ -33,8 +33,8 @@ impl HeldCommit {
     }
 
     /// The held job, once it has waited long enough.
-    pub fn take_due(&mut self, now: Duration) -> Option<PersistJob> {
-        self.0.take_if(|(_, due)| *due <= now).map(|(job, _)| job)
+    pub fn take_due(&mut self, now: Duration) -> Option<PersistRequest> {
+        self.0.take_if(|(_, due)| *due <= now).map(|(request, _)| request)
     }
 }
 
@@ -48,29 +48,29 @@ mod tests {
     const NOW: Duration = Duration::from_secs(1);
 
     #[test]
-    fn commits_wait_one_step_from_the_first_and_leave_as_one_job() {
+    fn commits_wait_one_step_from_the_first_and_leave_as_one_request() {
         let mut held = HeldCommit::default();
-        assert!(held.pass(job(1, Some(5)), NOW).is_none());
-        assert!(held.pass(job(2, Some(6)), NOW + IDLE_STEP / 2).is_none());
+        assert!(held.pass(request(1, Some(5)), NOW).is_none());
+        assert!(held.pass(request(2, Some(6)), NOW + IDLE_STEP / 2).is_none());
         assert!(held.take_due(NOW + IDLE_STEP / 2).is_none());
         assert_eq!(held.take_due(NOW + IDLE_STEP).map(summary), Some((2, Some(6))));
         assert_eq!(held.due(), None);
     }
 
     #[test]
-    fn a_job_with_a_sync_or_a_message_leaves_at_once_with_the_held_commit() {
-        let synced = PersistJob { durability: Durability::Sync, ..job(2, None) };
-        let answered = PersistJob { then: vec![(HostId::new(2), Box::default())], ..job(2, Some(7)) };
+    fn a_request_with_a_sync_or_a_message_leaves_at_once_with_the_held_commit() {
+        let synced = PersistRequest { durability: Durability::Sync, ..request(2, None) };
+        let answered = PersistRequest { then: vec![(HostId::new(2), Box::default())], ..request(2, Some(7)) };
         for (next, commit) in [(synced, 5), (answered, 7)] {
             let mut held = HeldCommit::default();
-            assert!(held.pass(job(1, Some(5)), NOW).is_none());
+            assert!(held.pass(request(1, Some(5)), NOW).is_none());
             assert_eq!(held.pass(next, NOW).map(summary), Some((2, Some(commit))));
             assert_eq!(held.due(), None);
         }
     }
 
-    fn job(number: u64, commit: Option<u64>) -> PersistJob {
-        PersistJob {
+    fn request(number: u64, commit: Option<u64>) -> PersistRequest {
+        PersistRequest {
             number,
             reset: None,
             entries: Vec::new(),
@@ -82,7 +82,7 @@ mod tests {
         }
     }
 
-    fn summary(job: PersistJob) -> (u64, Option<u64>) {
-        (job.number, job.hard_state.map(|state| state.commit.get()))
+    fn summary(request: PersistRequest) -> (u64, Option<u64>) {
+        (request.number, request.hard_state.map(|state| state.commit.get()))
     }
 }

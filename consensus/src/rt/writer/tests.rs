@@ -11,7 +11,7 @@ use log_format::wal::{
 };
 
 use super::*;
-use crate::core::PersistJob;
+use crate::core::PersistRequest;
 
 const DATA: &str = "/data";
 /// Opening a log syncs it once.
@@ -20,11 +20,11 @@ const OPENING: u64 = 1;
 const DEADLINE: Duration = Duration::from_secs(30);
 
 #[test]
-fn queued_jobs_share_one_sync() {
+fn queued_requests_share_one_sync() {
     let run = Run::new();
     let before = run.disk.syncs();
-    let jobs = (1..=100).map(|index| job(index, &[(index, 1)]));
-    let outcome = run.all(jobs).unwrap();
+    let requests = (1..=100).map(|index| request(index, &[(index, 1)]));
+    let outcome = run.all(requests).unwrap();
     assert_eq!(outcome.persisted, 100);
     assert_eq!(outcome.sent, (1..=100).collect::<Vec<_>>());
     assert_eq!(run.disk.syncs() - before, OPENING + 1);
@@ -34,8 +34,8 @@ fn queued_jobs_share_one_sync() {
 #[test]
 fn entries_of_a_newer_leader_replace_queued_ones() {
     let run = Run::new();
-    let jobs = [job(1, &[(1, 1), (2, 1), (3, 1)]), job(2, &[(2, 2), (3, 2)]), job(3, &[(3, 3)])];
-    run.all(jobs).unwrap();
+    let requests = [request(1, &[(1, 1), (2, 1), (3, 1)]), request(2, &[(2, 2), (3, 2)]), request(3, &[(3, 3)])];
+    run.all(requests).unwrap();
     let (wal, recovered) = run.open();
     assert_eq!(recovered.last.index, LogIndex::new(3));
     let terms = [1, 2, 3].map(|index| wal.reader().term(LogIndex::new(index)).unwrap());
@@ -43,24 +43,24 @@ fn entries_of_a_newer_leader_replace_queued_ones() {
 }
 
 #[test]
-fn large_jobs_become_several_batches() {
+fn large_requests_become_several_batches() {
     let run = Run::new();
-    let mut large = job(1, &[]);
+    let mut large = request(1, &[]);
     large.entries = (1..=40).map(|index| entry(index, 1, 500_000)).collect();
     run.all([large]).unwrap();
     assert_eq!(run.recovered().last.index, LogIndex::new(40));
 }
 
 #[test]
-fn a_snapshot_resets_the_log_after_all_earlier_jobs() {
+fn a_snapshot_resets_the_log_after_all_earlier_requests() {
     let run = Run::new();
     let at = LogPosition { term: Term::new(2), index: LogIndex::new(9) };
     let members = ConfState::new([1, 2, 3].map(HostId::new), [HostId::new(4)]);
     let at_commit =
         |commit| Some(HardState { term: Term::new(3), vote: None, commit: LogIndex::new(commit) });
-    let reset = PersistJob { reset: Some((at, members.clone())), hard_state: at_commit(9), ..job(2, &[]) };
-    let behind = PersistJob { hard_state: at_commit(10), ..job(3, &[(10, 3)]) };
-    let outcome = run.all([job(1, &[(1, 1), (2, 1)]), reset, behind]).unwrap();
+    let reset = PersistRequest { reset: Some((at, members.clone())), hard_state: at_commit(9), ..request(2, &[]) };
+    let behind = PersistRequest { hard_state: at_commit(10), ..request(3, &[(10, 3)]) };
+    let outcome = run.all([request(1, &[(1, 1), (2, 1)]), reset, behind]).unwrap();
     assert_eq!((outcome.persisted, outcome.sent), (3, vec![1, 2, 3]));
     let (wal, recovered) = run.open();
     assert_eq!((recovered.base, recovered.conf_state), (at, members));
@@ -72,7 +72,7 @@ fn a_snapshot_resets_the_log_after_all_earlier_jobs() {
 fn a_failed_sync_releases_no_message() {
     let run = Run::new();
     run.fail(Operation::SyncData);
-    let (outcome, ended) = run.run([job(1, &[(1, 1)])]);
+    let (outcome, ended) = run.run([request(1, &[(1, 1)])]);
     assert!(matches!(ended, Err(WriterError::Append { source: AppendError::Disk { .. }, .. })));
     assert_eq!(outcome.persisted, 0);
     assert_eq!(outcome.sent, []);
@@ -84,7 +84,7 @@ fn a_failed_write_releases_no_message() {
     let mut writing = run.writing();
     run.fail(Operation::Write);
     let mut gathered = Gathered::default();
-    gathered.add(job(1, &[(1, 1)]));
+    gathered.add(request(1, &[(1, 1)]));
     assert!(writing.write(gathered).is_err());
     assert_eq!(writing.durable.number.load(Ordering::Acquire), 0);
 }
@@ -92,7 +92,7 @@ fn a_failed_write_releases_no_message() {
 #[test]
 fn a_busy_writer_never_syncs_for_a_commit_index_alone() {
     let run = Run::new();
-    run.all([job(1, &[(1, 1)])]).unwrap();
+    run.all([request(1, &[(1, 1)])]).unwrap();
     let before = run.disk.syncs();
     let mut writing = run.writing();
     writing.write(commit(2, 1)).unwrap();
@@ -108,8 +108,8 @@ fn an_idle_writer_writes_the_commit_index() {
     let disk = Arc::new(MemoryDisk::new());
     let wal = create(&disk);
     let writer = Writer::start(wal, |_, _| {}, || {}).unwrap();
-    writer.submit(job(1, &[(1, 1)]));
-    let mut later = job(2, &[]);
+    writer.submit(request(1, &[(1, 1)]));
+    let mut later = request(2, &[]);
     later.hard_state = Some(hard_state(1));
     later.durability = Durability::Later;
     writer.submit(later);
@@ -122,11 +122,11 @@ fn an_idle_writer_writes_the_commit_index() {
 }
 
 #[test]
-fn shutting_down_writes_queued_jobs() {
+fn shutting_down_writes_queued_requests() {
     let disk = Arc::new(MemoryDisk::new());
     let writer = Writer::start(create(&disk), |_, _| {}, || {}).unwrap();
-    writer.submit(job(1, &[(1, 1)]));
-    let mut later = job(2, &[]);
+    writer.submit(request(1, &[(1, 1)]));
+    let mut later = request(2, &[]);
     later.hard_state = Some(hard_state(1));
     later.durability = Durability::Later;
     writer.submit(later);
@@ -140,13 +140,13 @@ fn shutting_down_writes_queued_jobs() {
 #[test]
 fn the_number_rises_before_the_messages_leave() {
     let disk = Arc::new(MemoryDisk::new());
-    let (jobs, waiting) = sync_channel(MAX_JOBS);
+    let (requests, waiting) = sync_channel(MAX_REQUESTS);
     let durable = Arc::new(Durable::default());
     let seen = Arc::clone(&durable);
     let output = move |_, _| assert_eq!(seen.number.load(Ordering::Acquire), 7);
     let writing = Writing::new(create(&disk), (waiting, Spares::none()), durable, output, || {});
-    jobs.send(job(7, &[(1, 1)])).unwrap();
-    drop(jobs);
+    requests.send(request(7, &[(1, 1)])).unwrap();
+    drop(requests);
     writing.run().unwrap();
 }
 
@@ -177,19 +177,19 @@ impl Run {
         self.disk.inject(Fault { operation, after, kind: io::ErrorKind::Other });
     }
 
-    fn all(&self, jobs: impl IntoIterator<Item = PersistJob>) -> Result<Outcome, WriterError> {
-        let (outcome, ended) = self.run(jobs);
+    fn all(&self, requests: impl IntoIterator<Item = PersistRequest>) -> Result<Outcome, WriterError> {
+        let (outcome, ended) = self.run(requests);
         ended.map(|()| outcome)
     }
 
     /// Runs a writer with jobs that are all queued when it starts.
-    fn run(&self, jobs: impl IntoIterator<Item = PersistJob>) -> (Outcome, Result<(), WriterError>) {
-        let (waiting, queue) = sync_channel(MAX_JOBS);
+    fn run(&self, requests: impl IntoIterator<Item = PersistRequest>) -> (Outcome, Result<(), WriterError>) {
+        let (waiting, queue) = sync_channel(MAX_REQUESTS);
         let (sent, messages) = channel();
         let mut writing = self.writing_to(sent);
-        writing.jobs = queue;
+        writing.requests = queue;
         let durable = Arc::clone(&writing.durable);
-        jobs.into_iter().for_each(|job| waiting.send(job).unwrap());
+        requests.into_iter().for_each(|request| waiting.send(request).unwrap());
         drop(waiting);
         let ended = writing.run();
         let outcome = Outcome {
@@ -238,9 +238,9 @@ fn setup() -> WalSetup {
 }
 
 /// A job with one message that contains the job's number.
-fn job(number: u64, entries: &[(u64, u64)]) -> PersistJob {
+fn request(number: u64, entries: &[(u64, u64)]) -> PersistRequest {
     let term = entries.iter().map(|(_, term)| *term).max();
-    PersistJob {
+    PersistRequest {
         number,
         reset: None,
         entries: entries.iter().map(|(index, term)| entry(*index, *term, 10)).collect(),
@@ -254,11 +254,11 @@ fn job(number: u64, entries: &[(u64, u64)]) -> PersistJob {
 fn commit(number: u64, commit: u64) -> Gathered {
     let mut gathered = Gathered::default();
     let hard_state = Some(hard_state(commit));
-    gathered.add(PersistJob {
+    gathered.add(PersistRequest {
         hard_state,
         durability: Durability::Later,
         then: Vec::new(),
-        ..job(number, &[])
+        ..request(number, &[])
     });
     gathered
 }

@@ -38,7 +38,7 @@ const STEP: u32 = 256;
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// A job for the thread.
-pub(crate) enum ChapterJob {
+pub(crate) enum ChapterRequest {
     /// Seal a chapter.
     Seal(Box<SealOrder>),
     /// Count a chapter's attacks.
@@ -54,10 +54,10 @@ pub(crate) enum ChapterJob {
 /// Sends jobs to the thread. Few wait at once: one of each kind, and an erasure for each retention
 /// cut.
 #[derive(Clone)]
-pub(crate) struct ChapterHandle(Sender<ChapterJob>);
+pub(crate) struct ChapterHandle(Sender<ChapterRequest>);
 
 impl ChapterHandle {
-    pub(crate) fn submit(&self, order: ChapterJob) {
+    pub(crate) fn submit(&self, order: ChapterRequest) {
         let _ = self.0.send(order); // Without the thread the process is stopping.
     }
 }
@@ -105,7 +105,7 @@ fn process_queue<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl 
 }
 
 impl ChapterWorker {
-    fn run(self, orders: &Receiver<ChapterJob>) {
+    fn run(self, orders: &Receiver<ChapterRequest>) {
         process_queue(orders, TRY_AGAIN, |order| {
             self.do_one(order).inspect_err(|error| {
                 let error: &dyn std::error::Error = error;
@@ -114,15 +114,15 @@ impl ChapterWorker {
         });
     }
 
-    fn do_one(&self, order: &ChapterJob) -> Result<(), ChapterError> {
+    fn do_one(&self, order: &ChapterRequest) -> Result<(), ChapterError> {
         match order {
-            ChapterJob::Seal(order) => {
+            ChapterRequest::Seal(order) => {
                 let log = (self.host.identity.cluster, &self.history);
                 let seal = seal::seal(&StdDisk, &self.host.data, log, order, &mut throttle())?;
                 tracing::info!(%seal, "chapter sealed");
                 self.host.inbox.answer(Input::Sealed { seal: Box::new(seal) });
             }
-            ChapterJob::Count(order) => {
+            ChapterRequest::Count(order) => {
                 let counts = seal::count(&self.history, *order, &mut throttle());
                 // The leader asks again, so a failed count must not delay other jobs.
                 let counts = counts.inspect_err(|error| {
@@ -131,7 +131,7 @@ impl ChapterWorker {
                 });
                 self.host.inbox.answer(Input::Counted { chapter: order.chapter, counts: counts.ok() });
             }
-            ChapterJob::Erase(order) => {
+            ChapterRequest::Erase(order) => {
                 let erased = order.carry_out(&StdDisk, &self.host.data);
                 self.host
                     .state
@@ -139,7 +139,7 @@ impl ChapterWorker {
                 let chapters = erased?;
                 tracing::info!(upto = %order.upto, chapters, "attack data erased");
             }
-            ChapterJob::Fetch(order) => {
+            ChapterRequest::Fetch(order) => {
                 let (from, at) = (order.from, order.at);
                 let fetched = self.fetch(order);
                 match &fetched {
@@ -150,7 +150,7 @@ impl ChapterWorker {
                 }
                 self.host.inbox.answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
             }
-            ChapterJob::Chore(housekeeping) => self.do_housekeeping(housekeeping),
+            ChapterRequest::Chore(housekeeping) => self.do_housekeeping(housekeeping),
         }
         Ok(())
     }
@@ -251,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failed_jobs_wait_behind_later_ones() {
+    fn failed_requests_wait_behind_later_ones() {
         let (sender, orders) = channel();
         ["seal", "erase", "erase more"].iter().for_each(|order| sender.send(*order).unwrap());
         let mut sender = Some(sender);
