@@ -7,7 +7,7 @@ use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 
 /// The name of threads that run single jobs. The task that waits for a job gets its panic as an
 /// error.
-pub(crate) const JOB: &str = "job";
+pub(crate) const BLOCKING_THREAD: &str = "job";
 /// Characters kept of a panic's message, which may quote its input.
 const MAX_MESSAGE: usize = 300;
 
@@ -24,7 +24,7 @@ pub fn abort_on_panic() {
             return MESSAGE.set(message(panic));
         }
         print(panic);
-        if std::thread::current().name() != Some(JOB) && !api::is_serving_a_connection() {
+        if std::thread::current().name() != Some(BLOCKING_THREAD) && !api::is_serving_a_connection() {
             std::process::abort();
         }
     }));

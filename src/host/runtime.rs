@@ -74,7 +74,7 @@ pub use self::sensing::coverage::no_report;
 use self::start::Host;
 use self::storage::data_dir::DataDirectory;
 use self::priority_spawner::PrioritySpawner;
-use self::workers::job::Job;
+use self::workers::role::WorkerRole;
 pub use self::workers::worker::COMMAND as WORKER;
 use self::workers::{Workers, launcher};
 use crate::panics;
@@ -139,7 +139,7 @@ pub fn run(
 fn start_tokio() -> io::Result<Runtime> {
     let started = AtomicUsize::new(0);
     let name =
-        move || if started.fetch_add(1, Ordering::Relaxed) < ASYNC_THREADS { "tasks" } else { panics::JOB };
+        move || if started.fetch_add(1, Ordering::Relaxed) < ASYNC_THREADS { "tasks" } else { panics::BLOCKING_THREAD };
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     builder.worker_threads(ASYNC_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
 }
@@ -148,29 +148,29 @@ fn start_tokio() -> io::Result<Runtime> {
 pub fn work(arguments: &[String]) -> anyhow::Result<()> {
     let is_closed =
         |error: &io::Error| [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind());
-    match do_job(arguments) {
+    match run_worker(arguments) {
         // The host needs it no more.
         Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
         ended => ended,
     }
 }
 
-fn do_job(arguments: &[String]) -> anyhow::Result<()> {
-    let job =
-        |argument: &String| Job::from_argument(argument).context("only `palisade serve` starts workers");
+fn run_worker(arguments: &[String]) -> anyhow::Result<()> {
+    let role =
+        |argument: &String| WorkerRole::from_argument(argument).context("only `palisade serve` starts workers");
     match arguments {
-        [name, jobs @ ..] if name == launcher::NAME => {
-            launcher::run(&jobs.iter().map(job).collect::<Result<Vec<_>, _>>()?)
+        [name, roles @ ..] if name == launcher::NAME => {
+            launcher::run(&roles.iter().map(role).collect::<Result<Vec<_>, _>>()?)
         }
-        other => match job(&other.join(" "))? {
-            Job::Sensor(device) => sensing::process::watch(&device),
-            Job::Bridge(_) => sensing::process::watch_bridge(),
-            Job::Playback => sensing::process::play_back(),
-            Job::Reports => sensing::process::listen(),
-            Job::Selftest(device) => selftest::watch::report_requests(&device),
-            Job::Firewall(table) => firewall::process::serve(&table),
-            Job::Flows => firewall::conntrack::serve(),
-            Job::Survey => machine::survey(),
+        other => match role(&other.join(" "))? {
+            WorkerRole::Sensor(device) => sensing::process::watch(&device),
+            WorkerRole::Bridge(_) => sensing::process::watch_bridge(),
+            WorkerRole::Playback => sensing::process::play_back(),
+            WorkerRole::Reports => sensing::process::listen(),
+            WorkerRole::Selftest(device) => selftest::watch::report_requests(&device),
+            WorkerRole::Firewall(table) => firewall::process::serve(&table),
+            WorkerRole::Flows => firewall::conntrack::serve(),
+            WorkerRole::Survey => machine::survey(),
         },
     }
 }

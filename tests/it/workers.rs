@@ -58,7 +58,7 @@ fn processes(cluster: &WireCluster) -> BTreeMap<String, u32> {
     let host = cluster.process_id(HOST);
     let launcher = children(host)["launcher"];
     let mut all = children(launcher);
-    all.retain(|job, _| job != "flows");
+    all.retain(|role, _| role != "flows");
     all.extend([("host".to_owned(), host), ("launcher".to_owned(), launcher)]);
     all
 }
@@ -98,18 +98,18 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
     let acknowledged: IpAddr = [203, 0, 113, 9].into();
     output_of(&mut cluster.palisade(HOST, &["block", &acknowledged.to_string()]));
     // Signals that a service manager sends to every process end no worker.
-    for (_, id) in first.iter().filter(|(job, _)| *job != "host") {
+    for (_, id) in first.iter().filter(|(role, _)| *role != "host") {
         ["TERM", "HUP", "INT"].into_iter().for_each(|name| signal(name, *id));
     }
     check_planted_panic(&cluster, attackers[0]);
     assert_eq!(processes(&cluster), first, "no process has ended");
 
     let killed = ["sensor=eth0", "firewall=palisade"];
-    killed.into_iter().for_each(|job| signal("KILL", first[job]));
+    killed.into_iter().for_each(|role| signal("KILL", first[role]));
     assert!(cluster.kernel_holds(HOST, acknowledged), "blocks stay in the kernel without the process");
     wait_until("both are replaced", || {
         let now = processes(&cluster);
-        killed.into_iter().all(|job| now.get(job).is_some_and(|id| *id != first[job]))
+        killed.into_iter().all(|role| now.get(role).is_some_and(|id| *id != first[role]))
             && cluster.log(HOST).matches("capture started").count() == 2
             && cluster.is_whole()
     });
@@ -144,11 +144,11 @@ fn added_filters(status: &str) -> u32 {
 }
 
 /// Reads capabilities and filters of every thread of a process from the kernel.
-fn check_threads(job: &str, id: u32, capabilities: u64, filters: u32) {
+fn check_threads(role: &str, id: u32, capabilities: u64, filters: u32) {
     let own = fs::read_to_string("/proc/thread-self/status").unwrap();
     let mask = |status: &str, name| u64::from_str_radix(&field(status, name), 16).unwrap();
     let limits = fs::read_to_string(format!("/proc/{id}/limits")).unwrap();
-    assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{job}");
+    assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{role}");
     for thread in fs::read_dir(format!("/proc/{id}/task")).unwrap() {
         let Ok(status) = fs::read_to_string(thread.unwrap().path().join("status")) else { continue };
         // Of a thread that has just ended, the kernel shows only a part.
@@ -156,18 +156,18 @@ fn check_threads(job: &str, id: u32, capabilities: u64, filters: u32) {
             continue;
         }
         for set in ["CapPrm:", "CapEff:"] {
-            assert_eq!(mask(&status, set), capabilities & mask(&own, set), "{job}: {status}");
+            assert_eq!(mask(&status, set), capabilities & mask(&own, set), "{role}: {status}");
         }
-        assert_eq!([field(&status, "NoNewPrivs:"), field(&status, "Seccomp:")], ["1", "2"], "{job}");
-        assert_eq!(added_filters(&status), filters, "{job}");
+        assert_eq!([field(&status, "NoNewPrivs:"), field(&status, "Seccomp:")], ["1", "2"], "{role}");
+        assert_eq!(added_filters(&status), filters, "{role}");
     }
 }
 
 /// The same, once the process has all its filters, which it sets last.
-fn check_when_confined(job: &str, id: u32, capabilities: u64, filters: u32) {
+fn check_when_confined(role: &str, id: u32, capabilities: u64, filters: u32) {
     let status = || fs::read_to_string(format!("/proc/{id}/status")).unwrap();
     wait_until("the worker has confined itself", || added_filters(&status()) == filters);
-    check_threads(job, id, capabilities, filters);
+    check_threads(role, id, capabilities, filters);
 }
 
 /// Checks the processes that always run, and compares the doctor's words.
@@ -181,25 +181,25 @@ fn check_rights(cluster: &WireCluster, processes: &BTreeMap<String, u32>) {
         ("launcher", launcher, 1),
         ("sensor=eth0", 0, 2),
     ];
-    assert_eq!(Vec::from_iter(processes.keys()), expected.map(|(job, _, _)| job));
-    for (job, capabilities, filters) in expected {
-        check_when_confined(job, processes[job], capabilities, filters);
+    assert_eq!(Vec::from_iter(processes.keys()), expected.map(|(role, _, _)| role));
+    for (role, capabilities, filters) in expected {
+        check_when_confined(role, processes[role], capabilities, filters);
     }
-    let line_of = |doctor: &str, job: &str| {
-        let name = format!("{} ({}): ", job.replace('=', " "), processes[job]);
+    let line_of = |doctor: &str, role: &str| {
+        let name = format!("{} ({}): ", role.replace('=', " "), processes[role]);
         doctor.lines().find(|line| line.contains(&name)).map(str::to_owned)
     };
     let mut doctor = String::new();
     wait_until("the doctor lists each of them", || {
         doctor = String::from_utf8(cluster.palisade(HOST, &["doctor"]).output().unwrap().stdout).unwrap();
-        processes.keys().all(|job| line_of(&doctor, job).is_some())
+        processes.keys().all(|role| line_of(&doctor, role).is_some())
     });
-    for (job, capabilities, _) in expected {
-        let line = line_of(&doctor, job).unwrap();
+    for (role, capabilities, _) in expected {
+        let line = line_of(&doctor, role).unwrap();
         assert_eq!(line.contains("no capabilities"), capabilities == 0, "{line}");
         assert_eq!(line.contains("CAP_NET_ADMIN"), capabilities & NET_ADMIN != 0, "{line}");
         // The kernel shows nothing of Landlock; the rules themselves have a test beside them.
-        let has_landlock = doctor.contains("has seccomp and Landlock") && job != "launcher";
+        let has_landlock = doctor.contains("has seccomp and Landlock") && role != "launcher";
         assert!(line.ends_with("; seccomp, Landlock") || !has_landlock, "{line}");
     }
 }
@@ -213,13 +213,13 @@ fn check_other_sensors(cluster: &mut WireCluster) {
     cluster.reboot(HOST, |text| text.replace("[sensor]\ndevices = [\"eth0\"]", &sensors));
     // A playback lasts as long as its pipe is open.
     let _opened = fs::OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
-    for job in ["hep", "playback"] {
+    for role in ["hep", "playback"] {
         let find = || {
             let launcher = *children(cluster.process_id(HOST)).get("launcher")?;
-            children(launcher).get(job).copied()
+            children(launcher).get(role).copied()
         };
         wait_until("the sensor runs", || find().is_some());
-        check_when_confined(job, find().unwrap(), 0, 2);
+        check_when_confined(role, find().unwrap(), 0, 2);
     }
 
     let doctor = || String::from_utf8(cluster.palisade(HOST, &["doctor"]).output().unwrap().stdout).unwrap();
@@ -245,7 +245,7 @@ fn short_lived_workers_keep_only_their_rights() {
     }
     let network = Namespaces::create().unwrap();
     let no_ports = Vec::<PortRange>::new();
-    for (job, settings, capabilities) in [
+    for (role, settings, capabilities) in [
         ("flows", encode_state(&()), NET_ADMIN),
         ("selftest=lo", encode_state(&(no_ports, [0_u8; 16])), 0),
         ("survey", encode_state(&Vec::<u64>::new()), SYS_PTRACE_AND_DAC_READ_SEARCH),
@@ -258,8 +258,8 @@ fn short_lived_workers_keep_only_their_rights() {
         theirs.set_nonblocking(false).unwrap();
         let mut command = network.run_in(HOST, binary());
         let worker =
-            KilledOnDrop(command.args(["worker", job]).stdin(OwnedFd::from(theirs)).spawn().unwrap());
-        check_when_confined(job, worker.0.id(), capabilities, 1);
+            KilledOnDrop(command.args(["worker", role]).stdin(OwnedFd::from(theirs)).spawn().unwrap());
+        check_when_confined(role, worker.0.id(), capabilities, 1);
     }
 }
 

@@ -16,7 +16,7 @@ use log_format::event::{PortRange, Protocol};
 use plumbing::proc;
 
 use super::workers::Workers;
-use super::workers::job::Job;
+use super::workers::role::WorkerRole;
 use super::workers::worker::Starting;
 
 /// Where telephone systems usually listen.
@@ -112,7 +112,7 @@ impl Survey {
     pub(crate) fn programs(&self, sockets: &BTreeSet<u64>) -> BTreeMap<u64, String> {
         let ask = || -> anyhow::Result<_> {
             let workers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut worker = workers.start(&Job::Survey, sockets, None)?;
+            let mut worker = workers.start(&WorkerRole::Survey, sockets, None)?;
             worker.reports.set_timeout(Some(TIMEOUT))?;
             Ok(worker.reports.receive()?)
         };
@@ -128,7 +128,7 @@ impl Survey {
 
 /// The worker's side of [`Survey`].
 pub(crate) fn survey() -> anyhow::Result<()> {
-    let (starting, sockets) = Starting::begin(&Job::Survey)?;
+    let (starting, sockets) = Starting::begin(&WorkerRole::Survey)?;
     Ok(starting.confine()?.reports.send(&programs(sockets))?)
 }
 

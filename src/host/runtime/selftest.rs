@@ -47,7 +47,7 @@ use super::handle::HostHandle;
 use super::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use super::sensing::sensor;
 use super::workers::Workers;
-use super::workers::job::tested_devices;
+use super::workers::role::tested_devices;
 use crate::exemptions;
 
 /// Prefix of requests about tests.

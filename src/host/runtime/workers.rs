@@ -9,7 +9,7 @@
 //! configuration needs. It starts no others. Every worker ends with the host.
 
 pub(super) mod channel;
-pub(super) mod job;
+pub(super) mod role;
 pub(super) mod launcher;
 pub(super) mod worker;
 
@@ -28,7 +28,7 @@ use config::Config;
 use serde::Serialize;
 
 use self::channel::{Receiver, Sender};
-use self::job::Job;
+use self::role::WorkerRole;
 use self::worker::Hello;
 use crate::runtime::locks::lock;
 
@@ -37,7 +37,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts workers, and knows those that run.
 pub(crate) struct Workers {
-    jobs: Vec<Job>,
+    roles: Vec<WorkerRole>,
     launcher: Mutex<Child>,
     requests: Mutex<UnixStream>,
     /// By process id.
@@ -60,27 +60,27 @@ pub(crate) struct Listed {
 impl Workers {
     /// Starts the launcher, which takes over this process's privileges.
     pub(crate) fn launch(config: &Config) -> anyhow::Result<Arc<Self>> {
-        let jobs = Job::all_of(config);
+        let roles = WorkerRole::all_of(config);
         let (requests, theirs) = UnixStream::pair()?;
         let mut command = worker::command(theirs.into());
-        command.arg(launcher::NAME).args(jobs.iter().map(Job::argument));
+        command.arg(launcher::NAME).args(roles.iter().map(WorkerRole::argument));
         // The keys of a terminal stop the host, which still needs its firewall for that.
         let launcher = command.process_group(0).spawn()?;
         drop(command);
         let process = hello(&mut Receiver::of_worker(requests.try_clone()?))?;
         let running = Mutex::new(BTreeMap::from([(process.id, process)]));
-        Ok(Arc::new(Self { jobs, launcher: Mutex::new(launcher), requests: Mutex::new(requests), running }))
+        Ok(Arc::new(Self { roles, launcher: Mutex::new(launcher), requests: Mutex::new(requests), running }))
     }
 
     /// Starts a worker with these settings and this open file, and waits until it has confined
     /// itself. An earlier worker with the same job is ended first.
     pub(crate) fn start(
         self: &Arc<Self>,
-        job: &Job,
+        role: &WorkerRole,
         settings: &impl Serialize,
         file: Option<BorrowedFd<'_>>,
     ) -> anyhow::Result<Worker> {
-        let number = job.number_among(&self.jobs).context("the launcher lacks this job")?;
+        let number = role.number_among(&self.roles).context("the launcher lacks this job")?;
         let (ours, theirs) = UnixStream::pair()?;
         channel::send_file(&lock(&self.requests), u16::try_from(number)?, Some(theirs.as_fd()))
             .context("ask the launcher")?;
@@ -88,7 +88,7 @@ impl Workers {
         let (mut commands, mut reports) = (Sender::new(ours.try_clone()?), Receiver::of_worker(ours));
         let sent = commands.send_file(file).and_then(|()| commands.send(settings));
         // If the worker has ended, its last words say why.
-        let process = ProcessView { name: job.to_string(), ..hello(&mut reports)? };
+        let process = ProcessView { name: role.to_string(), ..hello(&mut reports)? };
         sent?;
         let listed = Listed { workers: Arc::clone(self), id: process.id };
         self.note(process);

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn each_filter_allows_its_job_and_no_other() {
+    fn each_filter_allows_its_role_and_no_other() {
         assert_eq!(works(|channel| Calls::Reader { channel }), [false, false, false, true, false]);
         assert_eq!(works(|_| Calls::Survey), [true, false, false, true, true]);
         assert_eq!(works(|_| Calls::Firewall), [true, false, true, true, true]);

@@ -12,7 +12,7 @@ use anyhow::anyhow;
 use log_format::event::PortRange;
 
 use super::process::describe;
-use crate::runtime::workers::job::Job;
+use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
@@ -44,7 +44,7 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
         });
         let Ok((first, ports)) = next else { return };
         std::thread::park_timeout(pause);
-        let started = worker.take().map_or_else(|| workers.start(&Job::Flows, &(), None), Ok);
+        let started = worker.take().map_or_else(|| workers.start(&WorkerRole::Flows, &(), None), Ok);
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
         let begun = Instant::now();
@@ -69,7 +69,7 @@ fn end(worker: &mut Worker, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> 
 
 /// The process's side.
 pub(crate) fn serve() -> anyhow::Result<()> {
-    let Link { mut commands, mut reports } = Starting::begin::<()>(&Job::Flows)?.0.confine()?;
+    let Link { mut commands, mut reports } = Starting::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
     while let Ok((sources, ports)) = commands.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
         reports.send(&Flows::open().and_then(|mut flows| flows.end(&sources, &ports)).map_err(describe))?;
     }

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use super::commands::FirewallHandle;
 use crate::runtime::workers::channel::Sender;
-use crate::runtime::workers::job::Job;
+use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
@@ -87,9 +87,9 @@ impl FirewallProcess {
         layout: &Layout,
         thread: FirewallHandle,
     ) -> anyhow::Result<Self> {
-        let job = Job::Firewall(layout.table().get().to_owned());
+        let role = WorkerRole::Firewall(layout.table().get().to_owned());
         let (mut notice_socket, theirs) = UnixStream::pair()?;
-        let started = workers.start(&job, layout, Some(theirs.as_fd()));
+        let started = workers.start(&role, layout, Some(theirs.as_fd()));
         let mut worker = started.context("start the firewall's process")?;
         std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
             while notice_socket.read_exact(&mut [0]).is_ok() {
@@ -180,7 +180,7 @@ struct FirewallService {
 
 /// Carries out orders about this table until the host ends.
 pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
-    let (mut starting, layout) = Starting::begin::<Layout>(&Job::Firewall(table.to_owned()))?;
+    let (mut starting, layout) = Starting::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
     let check = |layout: &Layout| {
         ensure!(layout.table().get() == table, "this process changes only the table {table}");
         Ok(())

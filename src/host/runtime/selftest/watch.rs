@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::options_sender::numbers_of;
 use crate::runtime::workers::channel::Sender;
-use crate::runtime::workers::job::Job;
+use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
@@ -52,7 +52,7 @@ impl Watch {
         let (mut watch, wanted) =
             (Self { seen: Arc::default(), workers: Vec::new() }, Wanted { ports, token });
         for device in devices.iter().take(MAX_DEVICES) {
-            let started = workers.start(&Job::Selftest(device.clone()), &wanted, None);
+            let started = workers.start(&WorkerRole::Selftest(device.clone()), &wanted, None);
             if let Err(error) = started.and_then(|worker| watch.follow(worker)) {
                 let error = format!("{error:#}");
                 tracing::warn!(device, error, "cannot capture the packets of a test on this device");
@@ -86,7 +86,7 @@ impl Watch {
 
 /// The worker's side: reports the requests on this device until the host closes the channel.
 pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
-    let (starting, Wanted { ports, token }) = Starting::begin(&Job::Selftest(device.to_owned()))?;
+    let (starting, Wanted { ports, token }) = Starting::begin(&WorkerRole::Selftest(device.to_owned()))?;
     let mut capture = match LiveCapture::open(device, &ports) {
         Ok(capture) => capture,
         Err(error) => return starting.give_up(error),

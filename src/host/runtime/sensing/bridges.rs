@@ -14,7 +14,7 @@ use projections::decide::Compute;
 
 use super::sensor::SensorState;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::workers::job::Job;
+use crate::runtime::workers::role::WorkerRole;
 
 /// How often new bridges are looked for. A server takes longer from its start to its first answer.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -38,7 +38,7 @@ fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
     networks
         .map(|network| &network.bridge)
         .filter(|bridge| seen.insert(*bridge))
-        .take(Job::MAX_BRIDGES)
+        .take(WorkerRole::MAX_BRIDGES)
         .cloned()
         .collect()
 }
@@ -67,7 +67,7 @@ pub(super) fn follow(
         for bridge in tunnelled_bridges().unwrap_or_default().into_iter().filter(|own| bridges.contains(own))
         {
             let free =
-                (0..Job::MAX_BRIDGES).find(|number| running.values().all(|(own, _)| own.number != *number));
+                (0..WorkerRole::MAX_BRIDGES).find(|number| running.values().all(|(own, _)| own.number != *number));
             let Some(number) = free.filter(|_| !running.contains_key(&bridge)) else { continue };
             let sensor = BridgeSensor { bridge: bridge.clone(), number, is_over: Arc::default() };
             match start(sensor.clone()) {

@@ -25,7 +25,7 @@ use crate::panics;
 use crate::runtime::clocks::Clocks;
 use crate::runtime::firewall::enforced::BlockUpdate;
 use crate::runtime::workers::channel::{Receiver, Sender};
-use crate::runtime::workers::job::Job;
+use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 
 /// How often strikes below the threshold are reported.
@@ -240,13 +240,13 @@ fn take(mut host: Receiver, queue: &mpsc::SyncSender<SensorCommand>, has_command
 
 /// Watches a device until it disappears.
 pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
-    let (starting, settings) = Starting::begin::<Settings>(&Job::Sensor(device.to_owned()))?;
+    let (starting, settings) = Starting::begin::<Settings>(&WorkerRole::Sensor(device.to_owned()))?;
     watch_device(device, starting, settings)
 }
 
 /// Watches the bridge that the host names. Only root can have put a device into that group.
 pub(crate) fn watch_bridge() -> anyhow::Result<()> {
-    let (starting, settings) = Starting::begin::<Settings>(&Job::Bridge(0))?;
+    let (starting, settings) = Starting::begin::<Settings>(&WorkerRole::Bridge(0))?;
     match actuators::firewall::tunnelled_bridges()?.into_iter().find(|name| *name == settings.file) {
         Some(bridge) => watch_device(&bridge, starting, settings),
         None => starting.give_up(io::Error::other("it is no bridge with a tunnel")),
@@ -308,7 +308,7 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
 
 /// Receives reports of telephone systems.
 pub(crate) fn listen() -> anyhow::Result<()> {
-    let (mut starting, mut settings) = Starting::begin::<Settings>(&Job::Reports)?;
+    let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Reports)?;
     let socket = starting.file.take().context("the host has passed no socket")?;
     let mut listener = Listener::new(socket.into(), settings.key.take());
     let mut sensor = Sensor::new(starting.confine()?, settings)?;
@@ -336,7 +336,7 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
 
 /// Plays a capture back: a file once, a FIFO until its writer ends.
 pub(crate) fn play_back() -> anyhow::Result<()> {
-    let (mut starting, mut settings) = Starting::begin::<Settings>(&Job::Playback)?;
+    let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Playback)?;
     // Standard input is the only open file that libpcap takes by name.
     rustix::stdio::dup2_stdin(starting.file.take().context("the host has passed no capture")?)?;
     let name = std::mem::take(&mut settings.file);

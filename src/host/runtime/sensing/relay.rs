@@ -34,7 +34,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
 use crate::runtime::priority_spawner::PrioritySpawner;
 use crate::runtime::workers::channel::Sender;
-use crate::runtime::workers::job::Job;
+use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::{Worker, Workers};
 
 /// How long new sources are rationed after the last sign of a flood.
@@ -76,26 +76,26 @@ pub(crate) fn start(
     });
     tools.shared.start_service(&tools.host)?;
     let mut number = 0;
-    let mut relay = |job| {
+    let mut relay = |role| {
         number += 1;
-        Relay::new(job, number, tools.clone(), Arc::clone(&shared_by_sensors))
+        Relay::new(role, number, tools.clone(), Arc::clone(&shared_by_sensors))
     };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     if let Some(socket) = reports {
         let key = config.hep.as_ref().and_then(|hep| hep.key.as_ref()).map(|key| key.as_bytes().to_vec());
-        let relay = Relay { key, ..relay(Job::Reports) };
+        let relay = Relay { key, ..relay(WorkerRole::Reports) };
         thread("sensor hep").spawn(move || relay.keep_running(Some(socket.as_fd())))?;
     }
     match &config.sensor {
         SensorConfig::Off => {}
         SensorConfig::Playback(path) => {
-            let (relay, path) = (relay(Job::Playback), path.clone());
+            let (relay, path) = (relay(WorkerRole::Playback), path.clone());
             thread("playback").spawn(move || relay.play_back(&path))?;
         }
         SensorConfig::Devices(devices) => {
             // Two sensors of one device would replace each other.
             for device in BTreeSet::from_iter(devices) {
-                let relay = relay(Job::Sensor(device.clone()));
+                let relay = relay(WorkerRole::Sensor(device.clone()));
                 priority_spawner.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
             }
             let tools = tools.clone();
@@ -105,7 +105,7 @@ pub(crate) fn start(
                     &tools.shared,
                     |BridgeSensor { bridge, number: own, is_over }| {
                         let relay = Relay::new(
-                            Job::Bridge(own),
+                            WorkerRole::Bridge(own),
                             number + 1 + own,
                             tools.clone(),
                             Arc::clone(&shared_by_sensors),
@@ -127,7 +127,7 @@ struct SharedBySensors {
 }
 
 struct Relay {
-    job: Job,
+    role: WorkerRole,
     /// Tells this sensor from the others of the host.
     number: usize,
     tools: SensorTools,
@@ -144,9 +144,9 @@ struct Relay {
 }
 
 impl Relay {
-    fn new(job: Job, number: usize, tools: SensorTools, shared_by_sensors: Arc<SharedBySensors>) -> Self {
+    fn new(role: WorkerRole, number: usize, tools: SensorTools, shared_by_sensors: Arc<SharedBySensors>) -> Self {
         Self {
-            job,
+            role,
             number,
             tools,
             shared_by_sensors,
@@ -160,9 +160,9 @@ impl Relay {
 
     /// The watched device; `None`: the packets do not come live.
     const fn device(&self) -> Option<&str> {
-        if let Job::Sensor(device) = &self.job {
+        if let WorkerRole::Sensor(device) = &self.role {
             Some(device.as_str())
-        } else if let Job::Bridge(_) = self.job {
+        } else if let WorkerRole::Bridge(_) = self.role {
             Some(self.file.as_str())
         } else {
             None
@@ -171,7 +171,7 @@ impl Relay {
 
     /// The sensor's name in metrics.
     fn name(&self) -> String {
-        if let Job::Bridge(_) = self.job { format!("bridge {}", self.file) } else { self.job.to_string() }
+        if let WorkerRole::Bridge(_) = self.role { format!("bridge {}", self.file) } else { self.role.to_string() }
     }
 
     fn is_stopped(&self) -> bool {
@@ -231,7 +231,7 @@ impl Relay {
             lock(&shared_by_sensors.exchange).receive(sensor, &mut sensor_update);
             sensor_update
         };
-        let is_outside = matches!(self.job, Job::Sensor(_));
+        let is_outside = matches!(self.role, WorkerRole::Sensor(_));
         let own =
             |policy: Policy| if is_outside { policy } else { Policy { forwarded: Vec::new(), ..policy } };
         let settings = Settings {
@@ -242,7 +242,7 @@ impl Relay {
             key: self.key.clone(),
             file: self.file.clone(),
         };
-        let Worker { commands, reports, .. } = &mut workers.start(&self.job, &settings, file)?;
+        let Worker { commands, reports, .. } = &mut workers.start(&self.role, &settings, file)?;
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
         let (commands, has_ended) = (&Mutex::new(commands), &AtomicBool::new(false));
         let guest_reports = self.device().map(|_| shared.guest_reports.subscribe(sensor));
@@ -413,7 +413,7 @@ impl Relay {
             sums.malformed = sums.malformed.saturating_add(new(|counts| counts.malformed));
             sums.dropped = sums.dropped.saturating_add(lost);
         }
-        let reports = if self.job == Job::Reports { new(|counts| counts.packets) } else { 0 };
+        let reports = if self.role == WorkerRole::Reports { new(|counts| counts.packets) } else { 0 };
         self.tools.shared.note_coverage(&counts.coverage, reports, self.tools.host.clocks.now().wall);
         let monitoring = &self.tools.host.state.monitoring_counters;
         monitoring.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));

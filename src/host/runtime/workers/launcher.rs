@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::thread::CapabilitySet;
 
 use super::channel::{self, Sender};
-use super::job::Job;
+use super::role::WorkerRole;
 use super::worker::{self, Hello};
 use crate::runtime::confinement::{self, Calls, Files, Rights};
 
@@ -20,9 +20,9 @@ pub(crate) const NAME: &str = "launcher";
 const COLLECT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts workers for these jobs until the host closes the socket, and then ends them.
-pub(crate) fn run(jobs: &[Job]) -> anyhow::Result<()> {
+pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
     let requests = worker::begin(NAME)?;
-    let capabilities = jobs.iter().fold(CapabilitySet::empty(), |all, job| all | job.starts_with());
+    let capabilities = roles.iter().fold(CapabilitySet::empty(), |all, role| all | role.starts_with());
     let rights = Rights { capabilities, calls: Calls::Launcher, files: Files::All };
     let hello: Hello = confinement::confine(NAME.to_owned(), &rights).map_err(|error| format!("{error:#}"));
     let mut host = Sender::new(requests.try_clone()?);
@@ -37,18 +37,18 @@ pub(crate) fn run(jobs: &[Job]) -> anyhow::Result<()> {
             Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
             Err(_) => break,
         };
-        let (Some(job), Some(socket)) = (Job::numbered(jobs, number.into()), socket) else { continue };
+        let (Some(role), Some(socket)) = (WorkerRole::numbered(roles, number.into()), socket) else { continue };
         running.remove(&number).into_iter().for_each(end);
-        running.extend(start(job, socket.into()).map(|child| (number, child)));
+        running.extend(start(role, socket.into()).map(|child| (number, child)));
     }
     running.into_values().for_each(end);
     Ok(())
 }
 
 /// Tells the host through the socket if the worker cannot be started.
-fn start(job: &Job, socket: UnixStream) -> Option<Child> {
+fn start(role: &WorkerRole, socket: UnixStream) -> Option<Child> {
     let started =
-        socket.try_clone().and_then(|socket| worker::command(socket.into()).arg(job.argument()).spawn());
+        socket.try_clone().and_then(|socket| worker::command(socket.into()).arg(role.argument()).spawn());
     let refusal = |error| Sender::new(socket).send(&Hello::Err(format!("start a process: {error}")));
     started.map_err(refusal).ok()
 }

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::channel::{self, Receiver, Sender};
-use super::job::Job;
+use super::role::WorkerRole;
 use crate::runtime::confinement::{self, Calls, Files, Rights};
 
 /// The first argument of a worker's command line.
@@ -28,7 +28,7 @@ pub(super) type Hello = Result<ProcessView, String>;
 
 /// A worker that has not confined itself yet.
 pub(crate) struct Starting {
-    job: Job,
+    role: WorkerRole,
     channel: RawFd,
     host: Link,
     /// What the host has opened for it.
@@ -78,26 +78,26 @@ fn ignore_signals() -> std::io::Result<()> {
 
 impl Starting {
     /// Receives the worker's settings.
-    pub(crate) fn begin<T: DeserializeOwned>(job: &Job) -> anyhow::Result<(Self, T)> {
-        let socket = begin(job.name())?;
+    pub(crate) fn begin<T: DeserializeOwned>(role: &WorkerRole) -> anyhow::Result<(Self, T)> {
+        let socket = begin(role.name())?;
         let (_, file) = channel::receive_file(&socket)?;
         let mut commands = Receiver::of_host(socket.try_clone()?);
         let (settings, channel) = (commands.receive()?, socket.as_raw_fd());
         let host = Link { commands, reports: Sender::new(socket) };
-        Ok((Self { job: job.clone(), channel, host, file }, settings))
+        Ok((Self { role: role.clone(), channel, host, file }, settings))
     }
 
     /// Gives up what the job does not need any more.
     pub(crate) fn confine(self) -> anyhow::Result<Link> {
-        let (calls, files) = match self.job {
-            Job::Sensor(_) | Job::Bridge(_) | Job::Playback | Job::Reports | Job::Selftest(_) => {
+        let (calls, files) = match self.role {
+            WorkerRole::Sensor(_) | WorkerRole::Bridge(_) | WorkerRole::Playback | WorkerRole::Reports | WorkerRole::Selftest(_) => {
                 (Calls::Reader { channel: self.channel }, Files::None)
             }
-            Job::Firewall(_) | Job::Flows => (Calls::Firewall, Files::Programs),
-            Job::Survey => (Calls::Survey, Files::All),
+            WorkerRole::Firewall(_) | WorkerRole::Flows => (Calls::Firewall, Files::Programs),
+            WorkerRole::Survey => (Calls::Survey, Files::All),
         };
-        let rights = Rights { capabilities: self.job.keeps(), calls, files };
-        let confined = confinement::confine(self.job.to_string(), &rights);
+        let rights = Rights { capabilities: self.role.keeps(), calls, files };
+        let confined = confinement::confine(self.role.to_string(), &rights);
         let hello: Hello = confined.map_err(|error| format!("{error:#}"));
         let mut host = self.host;
         host.reports.send(&hello)?;

@@ -7,7 +7,7 @@ use rustix::thread::CapabilitySet as Set;
 
 /// What a worker does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Job {
+pub(crate) enum WorkerRole {
     /// Finds attacks in the packets of this device.
     Sensor(String),
     /// The same on a bridge with a tunnel, which the host names later. The number tells these
@@ -27,40 +27,40 @@ pub(crate) enum Job {
     Survey,
 }
 
-impl Job {
+impl WorkerRole {
     /// The most bridges with a tunnel that one host watches.
     pub(crate) const MAX_BRIDGES: usize = 256;
 
     /// The number by which the launcher with these jobs knows this one.
-    pub(super) fn number_among(&self, jobs: &[Self]) -> Option<usize> {
+    pub(super) fn number_among(&self, roles: &[Self]) -> Option<usize> {
         let (listed, more) =
             if let Self::Bridge(more) = self { (&Self::Bridge(0), *more) } else { (self, 0) };
-        Some(jobs.iter().position(|known| known == listed)? + more)
+        Some(roles.iter().position(|known| known == listed)? + more)
     }
 
     /// The job with this number.
-    pub(super) fn numbered(jobs: &[Self], number: usize) -> Option<&Self> {
-        jobs.get(number).or(jobs
+    pub(super) fn numbered(roles: &[Self], number: usize) -> Option<&Self> {
+        roles.get(number).or(roles
             .last()
-            .filter(|last| **last == Self::Bridge(0) && number < jobs.len() + Self::MAX_BRIDGES))
+            .filter(|last| **last == Self::Bridge(0) && number < roles.len() + Self::MAX_BRIDGES))
     }
 
     /// The jobs that a host with this configuration may need.
     pub(super) fn all_of(config: &Config) -> Vec<Self> {
-        let mut jobs = vec![Self::Survey];
+        let mut roles = vec![Self::Survey];
         match &config.sensor {
-            SensorConfig::Devices(devices) => jobs.extend(devices.iter().cloned().map(Self::Sensor)),
-            SensorConfig::Playback(_) => jobs.push(Self::Playback),
+            SensorConfig::Devices(devices) => roles.extend(devices.iter().cloned().map(Self::Sensor)),
+            SensorConfig::Playback(_) => roles.push(Self::Playback),
             SensorConfig::Off => {}
         }
-        jobs.extend(config.hep.as_ref().map(|_| Self::Reports));
+        roles.extend(config.hep.as_ref().map(|_| Self::Reports));
         if config.firewall.enabled {
-            jobs.extend([Self::Firewall(config.firewall.table.clone()), Self::Flows]);
+            roles.extend([Self::Firewall(config.firewall.table.clone()), Self::Flows]);
         }
-        jobs.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
+        roles.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
         // It comes last, and stands for all higher numbers.
-        jobs.extend(matches!(config.sensor, SensorConfig::Devices(_)).then_some(Self::Bridge(0)));
-        jobs
+        roles.extend(matches!(config.sensor, SensorConfig::Devices(_)).then_some(Self::Bridge(0)));
+        roles
     }
 
     /// The capabilities with which the worker starts. It raises its priority and opens its capture
@@ -97,7 +97,7 @@ impl Job {
         let subject = || subject.to_owned();
         let named = [Self::Sensor(subject()), Self::Selftest(subject()), Self::Firewall(subject())];
         let plain = [Self::Bridge(0), Self::Playback, Self::Reports, Self::Flows, Self::Survey];
-        named.into_iter().chain(plain).find(|job| job.name() == name && job.argument() == argument)
+        named.into_iter().chain(plain).find(|role| role.name() == name && role.argument() == argument)
     }
 
     pub(super) const fn name(&self) -> &'static str {
@@ -114,7 +114,7 @@ impl Job {
     }
 }
 
-impl fmt::Display for Job {
+impl fmt::Display for WorkerRole {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Sensor(subject) | Self::Selftest(subject) | Self::Firewall(subject) => {
@@ -141,12 +141,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_job_is_read_back_from_its_argument() {
-        for job in [Job::Sensor("eth0.7".to_owned()), Job::Firewall("palisade".to_owned()), Job::Reports] {
-            assert_eq!(Job::from_argument(&job.argument()), Some(job));
+    fn a_role_is_read_back_from_its_argument() {
+        for role in [WorkerRole::Sensor("eth0.7".to_owned()), WorkerRole::Firewall("palisade".to_owned()), WorkerRole::Reports] {
+            assert_eq!(WorkerRole::from_argument(&role.argument()), Some(role));
         }
         for bad in ["", "sensor", "flows=eth0", "shell=sh"] {
-            assert_eq!(Job::from_argument(bad), None, "{bad}");
+            assert_eq!(WorkerRole::from_argument(bad), None, "{bad}");
         }
     }
 }
