@@ -248,7 +248,7 @@ kinds! {
     /// A job has skipped two runs in a row, because the run before had not ended.
     CycleTooShort = "cycle-too-short", Warning, SET_UP, "Job Interval Too Short";
     /// One of your own jobs has no server.
-    JobEmpty = "job-empty", Warning, SET_UP, "Job Without Servers";
+    ScheduleEmpty = "job-empty", Warning, SET_UP, "Job Without Servers";
     /// A host cannot apply a server's inbound rules, so closed ports may be open. Calls go on.
     PortsUnguarded = "ports-unguarded", Warning, Some(10), "Inbound Rules Not in Force";
     /// A server's anti-spoofing filter drops packets, or the server sends to a host or a private

@@ -49,7 +49,7 @@ const fn providers_privilege(alert: &event::Alert) -> Option<Privilege> {
     match alert.subject.kind {
         SubjectKind::Server => None,
         SubjectKind::Cluster | SubjectKind::System | SubjectKind::Feed => Some(Privilege::SipRead),
-        SubjectKind::Host | SubjectKind::Pool | SubjectKind::Job => Some(Privilege::HostRead),
+        SubjectKind::Host | SubjectKind::Pool | SubjectKind::Schedule => Some(Privilege::HostRead),
     }
 }
 

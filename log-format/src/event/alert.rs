@@ -35,7 +35,7 @@ named! {
         /// A pool of a host.
         Pool = "pool",
         /// A replication job or a backup job.
-        Job = "job",
+        Schedule = "job",
         /// A blocklist that the cluster follows.
         Feed = "feed",
     }

@@ -64,7 +64,7 @@ pub enum Feature {
     /// A customer's new server has a disk limit, and kept data stays until its date.
     ReservedRoom,
     /// Jobs only add protection, and only a server that fails over by itself has a lease.
-    JobsOnlyAdd,
+    SchedulesOnlyAdd,
     /// Hosts ask the wire before a server claims an address.
     AddressProbes,
     /// Restarts and moves wait for a gap between calls, and a cancelled failover changes nothing.
@@ -110,7 +110,7 @@ impl Feature {
             | Self::WholeState
             | Self::WholeUndo
             | Self::ReservedRoom
-            | Self::JobsOnlyAdd
+            | Self::SchedulesOnlyAdd
             | Self::AddressProbes
             | Self::Revocation
             | Self::CallsSpared

@@ -31,7 +31,7 @@ pub(super) fn find(
     for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
         let (name, kind) =
             (&plan.schedule.name, if plan.is_replication() { "replication" } else { "backup" });
-        let about = AlertTarget::named(SubjectKind::Job, &format!("{kind}/{name}"), name);
+        let about = AlertTarget::named(SubjectKind::Schedule, &format!("{kind}/{name}"), name);
         let command = if plan.is_replication() { "replication" } else { "backup job" };
         let remedy = format!("`palisade {command} show {name}` has its runs");
         let alert = |kind, trouble: &str| about.alert(kind, &format!("job {name}: {trouble}"), &remedy);
@@ -43,14 +43,14 @@ pub(super) fn find(
                 AlertKind::CycleTooShort,
                 "its interval is shorter than a run".to_owned(),
             ),
-            (shown.compute.is_without_servers(plan), AlertKind::JobEmpty, "it has no servers".to_owned()),
+            (shown.compute.is_without_servers(plan), AlertKind::ScheduleEmpty, "it has no servers".to_owned()),
         ];
         // A job of the defaults waits for servers, and its link says nothing meanwhile.
         let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
         let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there && !is_waiting);
         for (_, kind, trouble) in troubles {
             let is_displaced = |server: &Server| plan.selects(server) && awaits_copy_after_takeover(shown, server);
-            let is_explained = kind == AlertKind::JobEmpty && shown.compute.servers().any(is_displaced);
+            let is_explained = kind == AlertKind::ScheduleEmpty && shown.compute.servers().any(is_displaced);
             // The alert about the site that runs a job's servers stands for these.
             let mut selected = shown.compute.servers().filter(|server| plan.selects(server)).peekable();
             if selected.peek().is_none() || !selected.all(|server| is_at_site(shown, server)) {

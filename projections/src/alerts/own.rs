@@ -229,7 +229,7 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
                 .any(|(network, _)| is_its(network.to_string()) || is_its(network.addr().to_string()));
             is_named && facts.systems.iter().all(|system| system.about.subject.id != alert.subject.id)
         }
-        SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Job | SubjectKind::Feed => false,
+        SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Schedule | SubjectKind::Feed => false,
     }
 }
 

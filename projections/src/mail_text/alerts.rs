@@ -165,8 +165,8 @@ fn page_of(alert: &Alert) -> String {
     match (alert.subject.kind, alert.servers.first()) {
         (SubjectKind::Server, Some(server)) => format!("/servers/{}", server.id),
         (SubjectKind::Pool, _) => "/storage".to_owned(),
-        (SubjectKind::Job, _) if alert.subject.id.starts_with("backup/") => "/backups".to_owned(),
-        (SubjectKind::Job, _) => "/replication".to_owned(),
+        (SubjectKind::Schedule, _) if alert.subject.id.starts_with("backup/") => "/backups".to_owned(),
+        (SubjectKind::Schedule, _) => "/replication".to_owned(),
         _ => "/".to_owned(),
     }
 }

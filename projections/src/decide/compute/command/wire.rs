@@ -118,7 +118,7 @@ pub(super) enum WireCommand {
     SetBillingZone(String),
     CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     SetDefaults(DefaultsChange),
-    AddFollowingJob(Retired),
+    AddFollowingSchedule(Retired),
     Replicate(ServerId),
     BackUp(ServerId),
     Routing(RoutingCommand),
@@ -220,7 +220,7 @@ impl From<WireCommand> for ComputeCommand {
             }
             Wire::ChangeNetwork(name, change) => Self::ChangeNetwork(name, change, PolicyChange::default()),
             Wire::ChangeNetworkWithPolicy(name, change, policy) => Self::ChangeNetwork(name, change, policy),
-            Wire::AddFollowingJob(retired) => match retired {},
+            Wire::AddFollowingSchedule(retired) => match retired {},
             Wire::AddSchedule(schedule) => Self::add_schedule(schedule),
             Wire::ChangeSchedule(schedule) => Self::change_schedule(schedule),
             Wire::StartScheduleAt { schedule, is_new } => {

@@ -84,14 +84,14 @@ impl Rules<'_> {
 
     /// Begins the runs that copy the servers which the reporting host has stopped for its shutdown.
     pub(in crate::decide::compute) fn copy_last_writes(&self) -> Vec<Event> {
-        let mut by_job = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
+        let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
         for server in self.compute.servers_by_priority(self.command.origin.host) {
             let plan =
                 self.compute.job_for_last_copy(server).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
             plan.into_iter().for_each(|plan| {
-                by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id)
+                by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id)
             });
         }
-        by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect()
+        by_schedule.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect()
     }
 }

@@ -37,12 +37,12 @@ impl Compute {
 impl KeptCustomer {
     /// The names of the jobs that he had, each with the events that define it.
     pub(crate) fn job_definitions(&self) -> impl Iterator<Item = (String, [Event; 3])> {
-        self.jobs.iter().map(|job| {
-            let name = &job.schedule.name;
+        self.jobs.iter().map(|schedule| {
+            let name = &schedule.schedule.name;
             let events = [
-                ScheduleDefined { schedule: job.schedule.clone() }.into(),
-                FailoverSet { schedule: name.clone(), policy: job.failover }.into(),
-                DefaultsFollowed { schedule: name.clone(), is_following: job.follows_defaults }.into(),
+                ScheduleDefined { schedule: schedule.schedule.clone() }.into(),
+                FailoverSet { schedule: name.clone(), policy: schedule.failover }.into(),
+                DefaultsFollowed { schedule: name.clone(), is_following: schedule.follows_defaults }.into(),
             ];
             (name.clone(), events)
         })

@@ -14,7 +14,7 @@ use crate::decide::compute::command::ScheduleDefinition;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::deletion::KEPT_FOR;
-use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptJob, KeptNetwork};
+use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptSchedule, KeptNetwork};
 use crate::decide::{Caller, Model, Refused, Rejection, User};
 
 /// The most copies that one step of a removal gives up.
@@ -204,7 +204,7 @@ impl<'a> Rules<'a> {
         };
         (customer.networks.iter().find_map(network))
             .or_else(|| customer.servers.iter().find_map(server))
-            .or_else(|| customer.jobs.iter().find_map(|job| self.add_job_again(job, customer)))
+            .or_else(|| customer.jobs.iter().find_map(|schedule| self.add_job_again(schedule, customer)))
             .or_else(|| customer.roles.iter().find_map(role))
             .or_else(|| customer.users.iter().find_map(|user| self.add_user_again(user, customer_name)))
             .unwrap_or_else(|| {
@@ -216,18 +216,18 @@ impl<'a> Rules<'a> {
 
     fn add_job_again(
         &self,
-        job: &KeptJob,
+        kept_schedule: &KeptSchedule,
         KeptCustomer { name, customer, .. }: &KeptCustomer,
     ) -> Option<Vec<Event>> {
-        let old = &job.schedule.name;
+        let old = &kept_schedule.schedule.name;
         let name =
             old.strip_prefix(name.as_str()).map_or_else(|| old.clone(), |rest| format!("{customer}{rest}"));
         let schedule =
-            Schedule { name, selection: Selection::Customer(customer.clone()), ..job.schedule.clone() };
-        if job.follows_defaults {
+            Schedule { name, selection: Selection::Customer(customer.clone()), ..kept_schedule.schedule.clone() };
+        if kept_schedule.follows_defaults {
             return self.add_following_job(schedule).ok();
         }
-        let failover = Some(job.failover).filter(|policy| *policy != Default::default());
+        let failover = Some(kept_schedule.failover).filter(|policy| *policy != Default::default());
         self.define_schedule(ScheduleDefinition {
             schedule,
             is_new: true,

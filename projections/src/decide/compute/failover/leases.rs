@@ -97,7 +97,7 @@ impl Compute {
     /// Whether only a person could bring a server back from a silent host. Until all hosts are
     /// upgraded that holds only for `forced`, since an older host would end any other waiver.
     fn needs_person(&self, server: &Server, mode: FailoverMode) -> bool {
-        if self.has(Feature::JobsOnlyAdd) {
+        if self.has(Feature::SchedulesOnlyAdd) {
             mode != FailoverMode::Automatic || self.is_tied_to_host(server)
         } else {
             mode == FailoverMode::Forced

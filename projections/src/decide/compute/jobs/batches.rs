@@ -249,7 +249,7 @@ impl Rules<'_> {
 
     /// Several servers share a run of each job, which keeps to the hosts' bounds on copies.
     fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
-        let (mut by_job, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new(), Vec::new());
+        let (mut by_schedule, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new(), Vec::new());
         for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
             match self.jobs_that_copy(server, batch.order.work.action == BatchAction::Backup) {
                 Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
@@ -257,17 +257,17 @@ impl Rules<'_> {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
                     items.push(BatchItem { server, job: None, state: BatchItemState::Running(runs) });
                     for plan in plans {
-                        by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server);
+                        by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server);
                     }
                 }
                 Err(why) => items.push(refused_item(server, &why)),
             }
             // Each turn names its runs, and all must fit into one event.
-            if MAX_ITEMS <= by_job.len() {
+            if MAX_ITEMS <= by_schedule.len() {
                 break;
             }
         }
-        (by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), items)
+        (by_schedule.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), items)
     }
 
     /// `None` while the turn lasts.

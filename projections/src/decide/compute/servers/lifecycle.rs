@@ -136,14 +136,14 @@ impl<'a> Rules<'a> {
             JobKind::Clone { original: original.id },
         )?;
         if let Some(name) = replicate {
-            events.extend(self.add_to_replication_job(&name, &clone)?);
+            events.extend(self.add_to_replication_schedule(&name, &clone)?);
         }
         events.extend(self.compute.keys_copied(original.subject(), original.profile.engine, self.now.clock));
         Ok(events)
     }
 
     /// Adds a server to a replication job, unless the job already selects it.
-    fn add_to_replication_job(&self, name: &str, server: &Server) -> Decided {
+    fn add_to_replication_schedule(&self, name: &str, server: &Server) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
         let advice = "is no replication job; `palisade replication list` shows them";

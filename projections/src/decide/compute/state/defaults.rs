@@ -183,7 +183,7 @@ impl Compute {
             failover: if is_raised { FailoverMode::Automatic } else { defaults.failover },
             backups,
         };
-        if self.has(Feature::JobsOnlyAdd) { safety } else { self.displaced_by(&explicit, server, safety) }
+        if self.has(Feature::SchedulesOnlyAdd) { safety } else { self.displaced_by(&explicit, server, safety) }
     }
 
     /// What is left of a server's safety in the older part of a log, where a person's jobs replace

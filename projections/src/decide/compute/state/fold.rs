@@ -59,14 +59,14 @@ impl Compute {
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             let had_customer_limits = self.has(Feature::CustomerLimits);
-            let had_displacing_jobs = !self.has(Feature::JobsOnlyAdd);
+            let had_displacing_jobs = !self.has(Feature::SchedulesOnlyAdd);
             let had_choices = self.has(Feature::ChosenSettings);
             let had_open_hosts = !self.has(Feature::GuardedHosts);
             self.level = self.level.max(raised.level);
             if had_open_hosts && self.has(Feature::GuardedHosts) {
                 self.keep_paths_of_calls();
             }
-            if had_displacing_jobs && self.has(Feature::JobsOnlyAdd) {
+            if had_displacing_jobs && self.has(Feature::SchedulesOnlyAdd) {
                 self.end_displacement_by_jobs();
             }
             if !had_choices && self.has(Feature::ChosenSettings) {

@@ -71,7 +71,8 @@ pub(in crate::decide::compute) struct KeptNetwork {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in crate::decide::compute) struct KeptJob {
+#[serde(rename = "KeptJob")]
+pub(in crate::decide::compute) struct KeptSchedule {
     pub(in crate::decide::compute) schedule: Schedule,
     pub(in crate::decide::compute) failover: FailoverPolicy,
     pub(in crate::decide::compute) follows_defaults: bool,
@@ -123,7 +124,7 @@ pub struct KeptCustomer {
     /// All servers of which he has data, also those that he had deleted before.
     pub(in crate::decide::compute) owned: BTreeSet<ServerId>,
     pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
-    pub(in crate::decide::compute) jobs: Vec<KeptJob>,
+    pub(in crate::decide::compute) jobs: Vec<KeptSchedule>,
     pub(in crate::decide::compute) roles: Vec<Role>,
     pub(in crate::decide::compute) users: Vec<KeptUser>,
     settings: Settings,
@@ -291,7 +292,7 @@ impl Compute {
             customer: name.clone(),
             owned: BTreeSet::new(),
             networks: self.networks().filter(|own| own.customer == *name).map(network).collect(),
-            jobs: Vec::from_iter(jobs.map(|plan| KeptJob {
+            jobs: Vec::from_iter(jobs.map(|plan| KeptSchedule {
                 schedule: plan.schedule.clone(),
                 failover: plan.failover,
                 follows_defaults: plan.follows_defaults,

@@ -84,13 +84,13 @@ impl Compute {
 
     pub(super) fn apply_round_claimed(&mut self, round: &RoundClaimed, command: CommandId, at: Timestamp) {
         self.routines.round_at = round.at;
-        let mut by_job = BTreeMap::<String, Vec<ServerId>>::new();
+        let mut by_schedule = BTreeMap::<String, Vec<ServerId>>::new();
         for id in &round.servers {
             if let Some(job) = self.server(*id).and_then(|server| server.safety.copy_job()) {
-                by_job.entry(job.clone()).or_default().push(*id);
+                by_schedule.entry(job.clone()).or_default().push(*id);
             }
         }
-        for (schedule, servers) in by_job {
+        for (schedule, servers) in by_schedule {
             let run = RunId::new(derived(round.round, schedule.as_bytes()));
             let claimed = RunClaimed { run, schedule, slot: Some(round.at), missed: 0, skip: None, servers };
             self.apply_run_claimed(&claimed, command, at);
@@ -146,7 +146,7 @@ impl Compute {
     /// The point of a server that has not changed holds all that other jobs have copied since. It
     /// comes after their points, or the server would seem to lose what was written since those.
     fn make_newest_replica(&mut self, id: ServerId, routine: &Routine) {
-        if !self.has(Feature::JobsOnlyAdd) {
+        if !self.has(Feature::SchedulesOnlyAdd) {
             return;
         }
         let Some(points) = self.points.get_mut(&id) else { return };

@@ -36,7 +36,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::RunFailed, |fixture| copy_with(fixture, trouble(ProblemCode::NoSpace)), run),
     (AlertKind::SlowLink, |fixture| copy_with(fixture, Ok(sent(SLOW))), run),
     (AlertKind::CycleTooShort, copy_for_two_cycles, finish_and_run),
-    (AlertKind::JobEmpty, delete_the_only_server_of_a_job, |fixture| _ = fixture.cluster.create(new("next"))),
+    (AlertKind::ScheduleEmpty, delete_the_only_server_of_a_job, |fixture| _ = fixture.cluster.create(new("next"))),
     (AlertKind::CheckFailed, fail_a_restore_test, |fixture| fixture.cluster.back_up(true, Ok(Output::TestBooted(true)))),
     (AlertKind::LeftBehind, come_back_after_a_failover, remove_what_was_left),
     (
