@@ -4,12 +4,12 @@
 use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, Kind, MailEvent, PoolChange,
+    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, TaskKind, Kind, MailEvent, PoolChange,
     Privilege, Selection, Subject, SubjectKind, Topic, ServerOption,
 };
-use log_format::ids::{JobId, LogIndex, ServerId};
+use log_format::ids::{TaskId, LogIndex, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::{Job, Message, Rights, SYSTEM, is_account_mail};
+use projections::decide::{Task, Message, Rights, SYSTEM, is_account_mail};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::named_customers;
 
@@ -24,8 +24,8 @@ const FOR_CUSTOMERS: [Kind; 28] = [
     Kind::ServerKept,
     Kind::ServerUndeleted,
     Kind::ServerPurged,
-    Kind::JobStarted,
-    Kind::JobEnded,
+    Kind::TaskStarted,
+    Kind::TaskEnded,
     Kind::OutageEnded,
     Kind::PhonesCounted,
     Kind::TestCallSet,
@@ -53,8 +53,8 @@ pub(crate) struct Viewer<'a> {
 }
 
 impl Viewer<'_> {
-    pub(crate) fn sees_job(self, job: &Job) -> bool {
-        self.sees_customer(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer), job.started_at)
+    pub(crate) fn sees_task(self, task: &Task) -> bool {
+        self.sees_customer(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer), task.started_at)
     }
 
     pub(crate) fn sees_message(self, message: &Message) -> bool {
@@ -232,7 +232,7 @@ impl Viewer<'_> {
         let compute = &self.views.compute;
         let customer = |name: &String| self.sees_customer(name, at);
         let subject = |subject: &Subject| customer(&subject.customer);
-        let job = |id: JobId| compute.job(id).is_some_and(|job| self.sees_job(job));
+        let task = |id: TaskId| compute.task(id).is_some_and(|task| self.sees_task(task));
         let batch = |id| compute.batch(id).is_some_and(|batch| batch.is_shown_to(self.rights));
         let server = |id: ServerId| compute.server(id).is_some_and(|server| customer(&server.profile.customer));
         let network = |name: &str| compute.network(name).is_some_and(|found| customer(&found.customer));
@@ -282,25 +282,25 @@ impl Viewer<'_> {
             E::PowerAtSiteSet(event) => subject(&event.subject),
             E::ServerImported(event) => subject(&event.subject),
             E::RecoveryPointKept(kept) => customer(&kept.point.profile.customer),
-            E::JobStarted(started) => {
+            E::TaskStarted(started) => {
                 started.subject.iter().all(subject)
-                    && !matches!(&started.work, JobKind::AddImage { offer, .. } if !offered(offer))
+                    && !matches!(&started.work, TaskKind::AddImage { offer, .. } if !offered(offer))
                     && !matches!(
                         started.work,
-                        JobKind::AdoptPool(_)
-                            | JobKind::Tidy(_)
-                            | JobKind::ChangePool(PoolChange::Replace { .. })
+                        TaskKind::AdoptPool(_)
+                            | TaskKind::Tidy(_)
+                            | TaskKind::ChangePool(PoolChange::Replace { .. })
                     )
             }
-            E::JobEnded(ended) => ended.subject.iter().all(subject),
-            E::JobPlanned(event) => job(event.job),
-            E::JobStepDone(event) => job(event.job),
-            E::JobStepFailed(event) => job(event.job),
-            E::JobHandedOver(event) => job(event.job),
-            E::JobDeadlineSet(event) => job(event.job),
+            E::TaskEnded(ended) => ended.subject.iter().all(subject),
+            E::TaskPlanned(event) => task(event.task),
+            E::TaskStepDone(event) => task(event.task),
+            E::TaskStepFailed(event) => task(event.task),
+            E::TaskHandedOver(event) => task(event.task),
+            E::TaskDeadlineSet(event) => task(event.task),
             E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
             E::LeftoversNoted(noted) => {
-                noted.job.map_or_else(|| noted.leftovers.iter().all(|left| server(left.server)), job)
+                noted.task.map_or_else(|| noted.leftovers.iter().all(|left| server(left.server)), task)
             }
             E::LeftoverRemoved(removed) => server(removed.leftover.server),
             E::NetworkDefined(defined) => customer(&defined.network.customer),
@@ -341,7 +341,7 @@ impl Viewer<'_> {
             E::OutageEnded(event) => subject(&event.outage.subject),
             E::RepositoryLocated(_) | E::PublicAddressesFound(_) => false,
             E::ServerRemembered(known) => customer(&known.profile.customer),
-            E::JobCharged(_) => false,
+            E::TaskCharged(_) => false,
             E::ImageDefined(defined) => offered(&defined.image.offer),
             E::ScheduleDefined(defined) => match &defined.schedule.selection {
                 Selection::All => true,

@@ -153,7 +153,7 @@ bytes16!(
 );
 bytes16!(
     /// A job's identity.
-    JobId
+    TaskId
 );
 bytes16!(
     /// A snapshot's name, the same on every host that has a copy of it.

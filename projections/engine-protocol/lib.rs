@@ -36,7 +36,7 @@ use log_format::event::{
     Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, HealthCheckSetting, Stop,
     StoreKind, TestCall, ServerOption,
 };
-use log_format::ids::{Epoch, HostId, ImageId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{Epoch, HostId, ImageId, TaskId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -617,7 +617,8 @@ pub enum Priority {
 #[serde(deny_unknown_fields)]
 pub struct TransferRequest {
     /// The job that requested the transfer.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The snapshot's virtual server, and that server's epoch.
     pub fence: Fence,
     /// The snapshot to copy.

@@ -3,7 +3,7 @@
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, JobKind, Kind, MailEvent,
+    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, TaskKind, Kind, MailEvent,
     PoolChange, SessionEnd, UserStatus, Value, ServerLocation,
 };
 
@@ -174,8 +174,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ServerPowerSet => ("vps.start", SERVER),
         Kind::ServerMoved => ("vps.switch-host", SERVER),
         Kind::ServerRemoved => ("vps.remove", SERVER),
-        Kind::JobStarted => ("task.start", TASK),
-        Kind::JobEnded => ("task.end", TASK),
+        Kind::TaskStarted => ("task.start", TASK),
+        Kind::TaskEnded => ("task.end", TASK),
         Kind::LeftoversNoted => ("point.remove", &[("point", "point")]),
         Kind::SnapshotRemoved => ("point.remove", &[("vps", "vps"), ("point", "point")]),
         Kind::RecoveryPointLost => ("point.lose", &[("vps", "vps"), ("point", "point")]),
@@ -197,15 +197,15 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::StateBackedUp | Kind::SiteJudged | Kind::SiteAllowlistSet => return None,
         Kind::SitePointExpected | Kind::SitePointReceived => return None,
         Kind::SourceServerSet | Kind::PowerAtSiteSet | Kind::ServerImported => return None,
-        Kind::JobCharged | Kind::PhonesCounted | Kind::VolumeMeasured | Kind::ServerRemembered => {
+        Kind::TaskCharged | Kind::PhonesCounted | Kind::VolumeMeasured | Kind::ServerRemembered => {
             return None;
         }
-        Kind::LeasePolicySet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
+        Kind::LeasePolicySet | Kind::LeasesWaived | Kind::TaskDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
         Kind::HostCapabilitiesReported | Kind::ServerObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
-        Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
-        Kind::JobPlanned
+        Kind::TaskStepDone | Kind::TaskStepFailed | Kind::TaskHandedOver | Kind::LeftoverRemoved => return None,
+        Kind::TaskPlanned
         | Kind::BridgeObserved
         | Kind::FaultObserved
         | Kind::AddressRouted
@@ -250,16 +250,16 @@ pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
 
 /// Whether an event is an action. What a job leaves behind is bookkeeping.
 pub(crate) fn is_audited(event: &Event) -> bool {
-    let is_of_job = matches!(event, Event::Compute(event)
-        if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.job.is_some()));
-    !is_of_job && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
+    let is_of_task = matches!(event, Event::Compute(event)
+        if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.task.is_some()));
+    !is_of_task && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
 }
 
 /// The event that names an entry's record; `None` if it has no record. Some events also follow from
 /// others, as a suspension revokes tokens and ends sessions.
 pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     const FOLLOWING: [Kind; 8] = [
-        Kind::JobEnded,
+        Kind::TaskEnded,
         Kind::LeftoversNoted,
         Kind::AddressReleased,
         Kind::AddressDelisted,
@@ -270,8 +270,8 @@ pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     ];
     let audited = events(envelope).filter(|event| is_audited(event));
     // The name of a virtual server's address follows from the job that made the server.
-    let ends_job = events(envelope).any(|event| event.kind() == Kind::JobEnded);
-    let audited = audited.filter(|event| !ends_job || !matches!(event, Event::Settings(_)));
+    let ends_task = events(envelope).any(|event| event.kind() == Kind::TaskEnded);
+    let audited = audited.filter(|event| !ends_task || !matches!(event, Event::Settings(_)));
     audited.min_by_key(|event| FOLLOWING.iter().position(|kind| *kind == event.kind()))
 }
 
@@ -317,35 +317,35 @@ pub(crate) fn customer_of_server(event: &Event) -> Option<&String> {
         ComputeEvent::LimitsImposed(imposed) => Some(&imposed.customer),
         ComputeEvent::ServerLocationSet(set) => Some(&set.subject.customer),
         ComputeEvent::RecoveryPointLost(lost) => Some(&lost.subject.customer),
-        ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.customer),
-        ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.customer),
+        ComputeEvent::TaskStarted(started) => Some(&started.subject.as_ref()?.customer),
+        ComputeEvent::TaskEnded(ended) => Some(&ended.subject.as_ref()?.customer),
         _ => None,
     }
 }
 
 fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
-    if let ComputeEvent::JobStarted(started) = event {
+    if let ComputeEvent::TaskStarted(started) = event {
         return Some(match started.work {
-            JobKind::MakePool { .. } => "pool.add",
-            JobKind::ChangePool(PoolChange::Grow(_)) => "pool.grow",
-            JobKind::ChangePool(PoolChange::Remove) => "pool.remove",
-            JobKind::ChangePool(PoolChange::Scrub) => "pool.scrub",
-            JobKind::ChangePool(PoolChange::Replace { .. }) => "pool.replace-disk",
-            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => "vps.add",
-            JobKind::Delete => "vps.delete",
-            JobKind::Copy { .. } => "vps.copy",
-            JobKind::Move { .. } => "vps.move",
-            JobKind::Takeover { .. } => "vps.takeover",
-            JobKind::RestoreTest { .. } => "vps.drill",
-            JobKind::AddImage { .. } => "image.add",
-            JobKind::Snapshot { .. } => "vps.snapshot",
-            JobKind::Rollback { .. } => "vps.rollback",
-            JobKind::Restart => "vps.restart",
-            JobKind::Update { .. } => "vps.update",
-            JobKind::Stop { .. } => "vps.stop",
-            JobKind::Import => "vps.import",
-            JobKind::AdoptPool(_) => "pool.adopt",
-            JobKind::Tidy(_) => "dataset.tidy",
+            TaskKind::MakePool { .. } => "pool.add",
+            TaskKind::ChangePool(PoolChange::Grow(_)) => "pool.grow",
+            TaskKind::ChangePool(PoolChange::Remove) => "pool.remove",
+            TaskKind::ChangePool(PoolChange::Scrub) => "pool.scrub",
+            TaskKind::ChangePool(PoolChange::Replace { .. }) => "pool.replace-disk",
+            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } => "vps.add",
+            TaskKind::Delete => "vps.delete",
+            TaskKind::Copy { .. } => "vps.copy",
+            TaskKind::Move { .. } => "vps.move",
+            TaskKind::Takeover { .. } => "vps.takeover",
+            TaskKind::RestoreTest { .. } => "vps.drill",
+            TaskKind::AddImage { .. } => "image.add",
+            TaskKind::Snapshot { .. } => "vps.snapshot",
+            TaskKind::Rollback { .. } => "vps.rollback",
+            TaskKind::Restart => "vps.restart",
+            TaskKind::Update { .. } => "vps.update",
+            TaskKind::Stop { .. } => "vps.stop",
+            TaskKind::Import => "vps.import",
+            TaskKind::AdoptPool(_) => "pool.adopt",
+            TaskKind::Tidy(_) => "dataset.tidy",
         });
     }
     if matches!(event, ComputeEvent::ServerLocationSet(set) if set.location != ServerLocation::AtSite) {

@@ -10,7 +10,7 @@ use log_format::event::{
     DenylistEvent, Event, MailEvent, MembershipEvent, Person, Profile, Scope, Selection, SettingsEvent,
     Subject, ServerSpec,
 };
-use log_format::ids::{HostId, JobId, UserId, ServerId};
+use log_format::ids::{HostId, TaskId, UserId, ServerId};
 
 use crate::block_table::network_of;
 
@@ -28,7 +28,7 @@ pub enum EventSubject<'a> {
     /// An address or a network.
     Address(IpNet),
     /// A task. Its steps name nothing else.
-    Task(JobId),
+    Task(TaskId),
 }
 
 /// The subject whose events a reader wants.
@@ -49,7 +49,7 @@ pub enum WantedSubject {
     /// The addresses of this network, and the networks around it.
     Address(IpNet),
     /// A task.
-    Task(JobId),
+    Task(TaskId),
 }
 
 impl WantedSubject {
@@ -123,8 +123,8 @@ impl<'a> Subjects<'a> {
         self.and([EventSubject::Host(host)])
     }
 
-    fn task(&mut self, job: JobId) -> &mut Self {
-        self.and([EventSubject::Task(job)])
+    fn task(&mut self, task: TaskId) -> &mut Self {
+        self.and([EventSubject::Task(task)])
     }
 
     fn customer(&mut self, name: &'a str) -> &mut Self {
@@ -248,10 +248,10 @@ impl<'a> Subjects<'a> {
             E::ServerMoved(event) => self.server(&event.subject).host(event.to.host),
             E::ServerRanAlone(event) => self.server(&event.subject).host(event.host),
             E::RecoveryPointLost(event) => self.server(&event.subject).host(event.place.host),
-            E::PhonesCounted(event) => self.server(&event.subject).task(event.job),
+            E::PhonesCounted(event) => self.server(&event.subject).task(event.task),
             E::OutageEnded(event) => {
                 let outage = &event.outage;
-                self.server(&outage.subject).host(outage.host).and(outage.job.map(EventSubject::Task))
+                self.server(&outage.subject).host(outage.host).and(outage.task.map(EventSubject::Task))
             }
             E::ServerPowerSet(event) => self.server(&event.subject),
             E::ServerObserved(event) => self.server(&event.subject),
@@ -277,7 +277,7 @@ impl<'a> Subjects<'a> {
             E::EncryptionSet(_) => self,
             E::CallBaselineLearned(event) => self.server(&event.subject),
             E::TestCallSet(event) => self.server(&event.subject),
-            E::TestCallMade(event) => self.server(&event.subject).and(event.job.map(EventSubject::Task)),
+            E::TestCallMade(event) => self.server(&event.subject).and(event.task.map(EventSubject::Task)),
             E::DiallingLearned(event) => self.server(&event.subject),
             E::TollsAllowed(event) => self.server(&event.subject),
             E::HomeCountrySet(event) => self.named_customers(&event.customer),
@@ -292,20 +292,20 @@ impl<'a> Subjects<'a> {
             E::UsageRecorded(event) => {
                 self.host(event.host).servers(event.servers.iter().map(|row| &row.subject))
             }
-            E::JobStarted(event) => {
+            E::TaskStarted(event) => {
                 let to = event.work.target().map(|to| EventSubject::Host(to.host));
-                self.servers(&event.subject).task(event.job).host(event.at.host).and(to)
+                self.servers(&event.subject).task(event.task).host(event.at.host).and(to)
             }
-            E::JobEnded(event) => self.servers(&event.subject).task(event.job),
-            E::JobHandedOver(event) => self.task(event.job).host(event.to.host),
-            E::JobPlanned(event) => self.task(event.job),
-            E::JobStepDone(event) => self.task(event.job),
-            E::JobStepFailed(event) => self.task(event.job),
-            E::JobDeadlineSet(event) => self.task(event.job),
-            E::JobCharged(event) => self.task(event.job),
-            E::GuestSetupSealed(event) => self.task(event.job),
+            E::TaskEnded(event) => self.servers(&event.subject).task(event.task),
+            E::TaskHandedOver(event) => self.task(event.task).host(event.to.host),
+            E::TaskPlanned(event) => self.task(event.task),
+            E::TaskStepDone(event) => self.task(event.task),
+            E::TaskStepFailed(event) => self.task(event.task),
+            E::TaskDeadlineSet(event) => self.task(event.task),
+            E::TaskCharged(event) => self.task(event.task),
+            E::GuestSetupSealed(event) => self.task(event.task),
             E::LeftoversNoted(event) => {
-                self.and(event.job.map(EventSubject::Task)).ids(event.leftovers.iter().map(|left| &left.server))
+                self.and(event.task.map(EventSubject::Task)).ids(event.leftovers.iter().map(|left| &left.server))
             }
             E::LeftoverRemoved(event) => self.ids([&event.leftover.server]).host(event.leftover.place.host),
             E::RunClaimed(event) => self.ids(&event.servers),

@@ -78,8 +78,8 @@ impl Undo {
             | Kind::RecoveryPointKept
             | Kind::RecoveryPointMeasured
             | Kind::RecoveryPointTested
-            | Kind::JobStarted
-            | Kind::JobEnded
+            | Kind::TaskStarted
+            | Kind::TaskEnded
             | Kind::ServerEntered
             | Kind::CallsRead
             | Kind::ChangeRequested
@@ -145,17 +145,17 @@ impl Undo {
             // The steps of tasks, which have ended by the time of a removal, and those of the undo.
             Kind::CustomerRemoved
             | Kind::ServerRemoved
-            | Kind::JobStepDone
-            | Kind::JobStepFailed
-            | Kind::JobHandedOver
+            | Kind::TaskStepDone
+            | Kind::TaskStepFailed
+            | Kind::TaskHandedOver
             | Kind::LeftoversNoted
             | Kind::LeftoverRemoved
-            | Kind::JobPlanned
+            | Kind::TaskPlanned
             | Kind::GuestSetupSealed
-            | Kind::JobDeadlineSet
+            | Kind::TaskDeadlineSet
             | Kind::ServerAdopted
             | Kind::ServerImported
-            | Kind::JobCharged
+            | Kind::TaskCharged
             | Kind::BatchOrdered
             | Kind::BatchAdvanced
             | Kind::BatchCancelled

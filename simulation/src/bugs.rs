@@ -26,7 +26,7 @@ impl Bug {
     }
 
     /// Whether a scenario is to find it, and not a seed.
-    pub fn is_of_jobs(self) -> bool {
+    pub fn is_of_tasks(self) -> bool {
         self.what.starts_with("jobs:")
     }
 

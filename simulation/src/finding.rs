@@ -37,7 +37,7 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
 
 /// The seed that finds a defect, and the check. Scenarios have no seed.
 fn search(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
-    if bug.is_of_jobs() {
+    if bug.is_of_tasks() {
         return Some((None, fails_only_with(bug, || Some(scenarios().err()?.checker))?));
     }
     let mut seeds = bug.seed.into_iter().chain(seeds.clone());

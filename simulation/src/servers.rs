@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{LeaseAbsence, Output, Problem};
-use log_format::ids::{HostId, JobId, LogIndex, ServerId};
+use log_format::ids::{HostId, TaskId, LogIndex, ServerId};
 use projections::decide::{Compute, ComputeCommand, Model, Report};
 
 use self::checks::{Checks, Machines};
@@ -159,14 +159,14 @@ pub(crate) struct Site {
     /// The bytes of each server that has grown.
     sizes: BTreeMap<ServerId, u64>,
     /// The updates whose command has begun, each with its host.
-    commands: BTreeMap<JobId, HostId>,
+    commands: BTreeMap<TaskId, HostId>,
 }
 
 /// Requests that leave the cluster, and their answers. The cluster's owner answers them.
 #[derive(Clone, Default)]
 struct Outside {
     /// The steps that wait, each with its result once it has one.
-    steps: BTreeMap<(HostId, JobId), Option<Result<Output, Problem>>>,
+    steps: BTreeMap<(HostId, TaskId), Option<Result<Output, Problem>>>,
     /// The sites that booting hosts ask, each with the servers that it runs once it has answered.
     questions: BTreeMap<(HostId, String), Option<Vec<ServerId>>>,
     /// The hosts that have heard of their removal.
@@ -281,7 +281,7 @@ impl Site {
                 self.calls.insert(server.id);
             }
             // The start that follows a crash races with the stop of a move or a takeover.
-            let is_critical = state.open_jobs().any(|job| job.changes_host() && job.at.host == *host);
+            let is_critical = state.open_tasks().any(|task| task.changes_host() && task.at.host == *host);
             if self.prng.chance(if is_critical { 150 } else { 10 }) {
                 self.engines.entry(*host).and_modify(|engine| _ = engine.guests.pop_first());
             }

@@ -3,14 +3,14 @@
 use simulation::{EngineDefect, Work, matrix, run_servers, scenarios, shared_matrix};
 
 #[test]
-fn every_job_ends_done_or_undone_whatever_is_killed() {
+fn every_task_ends_done_or_undone_whatever_is_killed() {
     let kinds = matrix(1).unwrap_or_else(|violation| panic!("{violation}"));
     assert_eq!(kinds.len(), 21);
     assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
 }
 
 #[test]
-fn every_job_with_a_shared_pool_ends_done_or_undone() {
+fn every_task_with_a_shared_pool_ends_done_or_undone() {
     assert_eq!(shared_matrix(23).unwrap_or_else(|violation| panic!("{violation}")).len(), 8);
 }
 

@@ -9,11 +9,11 @@ use std::process::Command;
 
 use log_format::disk::StdDisk;
 use log_format::event::{
-    Actor, Event, JobKind, JobPlanned, JobStarted, JobStepDone, LEVEL, OLDEST_LEVEL, Output, PoolRef, Step,
+    Actor, Event, TaskKind, TaskPlanned, TaskStarted, TaskStepDone, LEVEL, OLDEST_LEVEL, Output, PoolRef, Step,
 };
-use log_format::ids::{CommandId, HostId, JobId, LogIndex};
+use log_format::ids::{CommandId, HostId, TaskId, LogIndex};
 use log_format::verify::{self, LogView};
-use projections::decide::{Job, Model};
+use projections::decide::{Task, Model};
 
 use crate::cluster::free_address;
 use crate::support::{KilledOnDrop, Scratch, output_of, wait_until};
@@ -85,7 +85,7 @@ fn a_data_directory_of_format_6_opens_completely() {
 
 /// The steps of a new job are in the log, so a later version can add one and change no old job.
 #[test]
-fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_jobs_and_epochs() {
+fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() {
     let folder = Scratch::new("upgrade");
     unpack("format-6.tar.gz", folder.path());
     let (log, mut model, mut last) =
@@ -95,18 +95,18 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_jobs_and_epochs() {
             model.evolve(entry.index, last.insert(envelope));
         }
     }
-    let jobs = |model: &Model| -> Vec<String> {
-        let line = |job: &Job| {
-            let done: Vec<_> = job.done.iter().map(|done| done.step.name()).collect();
-            format!("{} in epoch {}: {}", job.work.name(), job.epoch, done.join(" "))
+    let tasks = |model: &Model| -> Vec<String> {
+        let line = |task: &Task| {
+            let done: Vec<_> = task.done.iter().map(|done| done.step.name()).collect();
+            format!("{} in epoch {}: {}", task.work.name(), task.epoch, done.join(" "))
         };
-        model.compute().jobs().map(line).collect()
+        model.compute().tasks().map(line).collect()
     };
-    let before = jobs(&model);
-    assert_eq!(before, FORMAT_6_JOBS);
+    let before = tasks(&model);
+    assert_eq!(before, FORMAT_6_TASKS);
 
-    let (server, job) = (model.compute().servers().next().unwrap().clone(), JobId::new([7; 16]));
-    let work = JobKind::Move { to: PoolRef { host: HostId::new(2), ..server.place.clone() } };
+    let (server, task) = (model.compute().servers().next().unwrap().clone(), TaskId::new([7; 16]));
+    let work = TaskKind::Move { to: PoolRef { host: HostId::new(2), ..server.place.clone() } };
     let steps = vec![Step::Snapshot, Step::Send, Step::Try, Step::Stop, Step::LastSnapshot];
     let mut fold = |event: Event| {
         let entry = last.as_mut().unwrap();
@@ -114,22 +114,22 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_jobs_and_epochs() {
         (entry.events[0].event, entry.command) =
             (event, CommandId::new([model.applied().get().to_le_bytes()[0]; 16]));
         model.evolve(model.applied().next(), entry);
-        (model.compute().job(job).unwrap().step(), model.compute().server(server.id).unwrap().epoch)
+        (model.compute().task(task).unwrap().step(), model.compute().server(server.id).unwrap().epoch)
     };
     fold(
-        JobStarted { job, subject: Some(server.subject()), at: server.place.clone(), work, by: Actor::System }
+        TaskStarted { task, subject: Some(server.subject()), at: server.place.clone(), work, by: Actor::System }
             .into(),
     );
-    fold(JobPlanned { job, steps: steps.clone(), cause: None }.into());
+    fold(TaskPlanned { task, steps: steps.clone(), cause: None }.into());
     let due =
-        steps[..3].iter().map(|step| fold(JobStepDone { job, step: *step, output: Output::Done }.into()));
+        steps[..3].iter().map(|step| fold(TaskStepDone { task, step: *step, output: Output::Done }.into()));
     let expected = [(Step::Send, server.epoch), (Step::Try, server.epoch), (Step::Stop, server.epoch.next())];
     assert_eq!(due.collect::<Vec<_>>(), expected.map(|(step, epoch)| (Some(step), epoch)));
-    assert_eq!(jobs(&model)[1..], before);
+    assert_eq!(tasks(&model)[1..], before);
 }
 
 /// As commit ab02513d has written them, the newest first.
-const FORMAT_6_JOBS: [&str; 4] = [
+const FORMAT_6_TASKS: [&str; 4] = [
     "backup in epoch 1: snapshot send",
     "clone in epoch 1: snapshot make_volume",
     "create in epoch 1: make_volume",

@@ -52,7 +52,7 @@ use std::time::Duration;
 
 use engine_protocol::{FailureSentence, Progress, Recognised};
 use log_format::event::{self};
-use log_format::ids::{HostId, JobId};
+use log_format::ids::{HostId, TaskId};
 use log_format::time::Timestamp;
 use projections::read::{Hosting, ReadModels};
 
@@ -65,7 +65,7 @@ use crate::ports::HostHealth;
 pub(crate) struct ComputeView<'a> {
     pub(crate) hosting: Hosting<'a>,
     /// The progress that hosts report for the current step of each running task.
-    pub(crate) progress: &'a [(JobId, Progress)],
+    pub(crate) progress: &'a [(TaskId, Progress)],
     /// What hosts have last seen of their servers.
     pub(crate) health: &'a [(HostId, Arc<HostHealth>)],
     /// Whether the read models are those of an earlier time, of which no host reports anything.

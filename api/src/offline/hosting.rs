@@ -25,7 +25,7 @@ pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<ser
     let (compute, accounts) = (&views.compute, &views.accounts);
     Some(match name {
         "servers" => list(compute.servers().map(|server| shown.server(server))),
-        "tasks" => list(compute.jobs().map(|job| shown.task(job))),
+        "tasks" => list(compute.tasks().map(|task| shown.task(task))),
         "jobs" => list(compute.plans().map(|plan| shown.schedule(plan, &rights))),
         "runs" => list(compute.plans().flat_map(|plan| {
             plan.runs.iter().rev().map(move |run| RunOfJob { job: &plan.schedule.name, run: shown.run(run) })

@@ -7,7 +7,7 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{PortVisits, Progress, Space, Usage};
 use futures_util::future::BoxFuture;
 use log_format::event::{Mac, Problem, Rate, TestCall};
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::ids::{HostId, TaskId, ServerId};
 use tokio::sync::mpsc;
 
 /// The purpose for which root's password of a new virtual server is sealed.
@@ -36,7 +36,7 @@ pub struct GuestSession {
 /// Asks the engine services of the cluster's hosts.
 pub trait Engines: super::Remotes {
     /// How far the steps are that a host is doing; empty if it does not answer.
-    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>>;
+    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(TaskId, Progress)>>;
 
     /// The size of a host's pools; empty if it does not answer.
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>>;

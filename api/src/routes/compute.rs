@@ -54,8 +54,8 @@ use api_types::compute::StartedTask;
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::ids::{HostId, JobId, LogIndex, RecoveryPointId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
+use log_format::ids::{HostId, TaskId, LogIndex, RecoveryPointId, ServerId};
+use projections::decide::{CommandBody, ComputeCommand, HostState, Task, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
 
 use serde::Deserialize;
@@ -249,10 +249,10 @@ fn accepted(started: &StartedTask, body: &impl serde::Serialize) -> Result<Respo
 /// Waits until a task has ended and its server is in its wanted state, and says how the task
 /// stands.
 async fn await_task(app: &App, started: StartedTask, within: std::time::Duration) -> StartedTask {
-    let Some(id) = started.task.as_deref().and_then(JobId::parse) else { return started };
+    let Some(id) = started.task.as_deref().and_then(TaskId::parse) else { return started };
     super::waiting::until(app, within, |views| is_task_done(views, id)).await;
     let views = app.ports.reads.views();
-    let task = views.compute.job(id).map(|job| ComputeView::new(&views, views.last_accepted_at()).task(job));
+    let task = views.compute.task(id).map(|task| ComputeView::new(&views, views.last_accepted_at()).task(task));
     StartedTask {
         state: task.as_ref().map(|task| task.state.clone()),
         problem: task.and_then(|task| task.problem),
@@ -260,10 +260,10 @@ async fn await_task(app: &App, started: StartedTask, within: std::time::Duration
     }
 }
 
-fn is_task_done(views: &ReadModels, id: JobId) -> bool {
-    views.compute.job(id).is_none_or(|job| match &job.end {
-        Some((_, log_format::event::JobOutcome::Completed)) if job.work.target().is_none() => {
-            job.server().and_then(|server| views.compute.server(server)).is_none_or(|server| is_settled(views, server))
+fn is_task_done(views: &ReadModels, id: TaskId) -> bool {
+    views.compute.task(id).is_none_or(|task| match &task.end {
+        Some((_, log_format::event::TaskOutcome::Completed)) if task.work.target().is_none() => {
+            task.server().and_then(|server| views.compute.server(server)).is_none_or(|server| is_settled(views, server))
         }
         end => end.is_some(),
     })
@@ -282,14 +282,14 @@ async fn start_task(
 /// The task that a write has started in this entry.
 fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
     let views = app.ports.reads.views();
-    let job = views.compute.jobs().find(|job| job.command == write.id);
-    let (task, server) = (job.map(|job| job.id.to_string()), job.and_then(Job::server).map(|id| id.to_string()));
-    let is_new = |job: &&Job| {
-        matches!(job.work, log_format::event::JobKind::Restore { .. } | log_format::event::JobKind::Import)
+    let task_record = views.compute.tasks().find(|task| task.command == write.id);
+    let (task, server) = (task_record.map(|task| task.id.to_string()), task_record.and_then(Task::server).map(|id| id.to_string()));
+    let is_new = |task: &&Task| {
+        matches!(task.work, log_format::event::TaskKind::Restore { .. } | log_format::event::TaskKind::Import)
     };
-    let lost = job
+    let lost = task_record
         .filter(is_new)
-        .and_then(|job| crate::dto::compute::lost_reachability(views.compute.server(job.server()?)?));
+        .and_then(|task| crate::dto::compute::lost_reachability(views.compute.server(task.server()?)?));
     StartedTask { log_index: index.get(), task, server, lost, ..StartedTask::default() }
 }
 
@@ -309,15 +309,15 @@ async fn request_bridge_reports(app: &App, mut hosts: Vec<HostId>) {
 }
 
 /// Fetches from the hosts the progress of the running tasks that `is_shown` selects.
-async fn fetch_task_progress(app: &App, is_shown: impl Fn(&Job) -> bool) -> Vec<(JobId, Progress)> {
+async fn fetch_task_progress(app: &App, is_shown: impl Fn(&Task) -> bool) -> Vec<(TaskId, Progress)> {
     let hosts: BTreeSet<HostId> = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at());
         views
             .compute
-            .open_jobs()
-            .filter(|job| is_shown(job))
-            .map(Job::host)
+            .open_tasks()
+            .filter(|task| is_shown(task))
+            .map(Task::host)
             .filter(|host| shown.is_active(*host))
             .collect()
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ipnet::IpNet;
 use log_format::event::Kind;
-use log_format::ids::{CommandId, HostId, JobId, ServerId};
+use log_format::ids::{CommandId, HostId, TaskId, ServerId};
 use projections::decide::{Refused, Rights, SYSTEM, quoted, short_name};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::WantedSubject;
@@ -103,7 +103,7 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
             .user_by_email(name)
             .filter(|user| rights.sees(user))
             .map(|user| WantedSubject::User(user.id)),
-        _ => JobId::parse(name).and_then(|id| compute.job(id)).map(|job| WantedSubject::Task(job.id)),
+        _ => TaskId::parse(name).and_then(|id| compute.task(id)).map(|task| WantedSubject::Task(task.id)),
     }
 }
 

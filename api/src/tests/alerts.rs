@@ -7,10 +7,10 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
-use log_format::event::{AlertsEnded, AlertsRaised, Condition, JobKind};
+use log_format::event::{AlertsEnded, AlertsRaised, Condition, TaskKind};
 use log_format::ids::HostId;
 use projections::alerts::{AlertTarget, AlertKind, Findings, Tracker, with_servers};
-use projections::decide::{CommandBody, ComputeCommand, Job, MAX_RESTARTS_WHEN_SILENT, Report};
+use projections::decide::{CommandBody, ComputeCommand, Task, MAX_RESTARTS_WHEN_SILENT, Report};
 use serde_json::{Value, json};
 
 use super::compute::{set_up, work};
@@ -308,8 +308,8 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
                 condition: Condition::Running(None),
             });
             report(Report::Silent(server().id, server().condition.1));
-            let is_restart = |job: &&Job| job.work == JobKind::Restart && job.end.is_none();
-            restarts += host.world.views().compute.jobs().filter(is_restart).count();
+            let is_restart = |task: &&Task| task.work == TaskKind::Restart && task.end.is_none();
+            restarts += host.world.views().compute.tasks().filter(is_restart).count();
             work(&host);
         }
         restarts

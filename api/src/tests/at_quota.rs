@@ -204,7 +204,7 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
         let path = values
             .iter()
             .fold([PREFIX, route.path].concat(), |path, (name, value)| path.replace(name, value));
-        let jobs = host.world.views().compute.jobs().count();
+        let tasks = host.world.views().compute.tasks().count();
         let answer = match route.path {
             "/vps-imports" => customer.send(Method::POST, &format!("{path}?name=more"), &export).await,
             _ => customer.send(route.method.clone(), &path, form.to_string()).await,
@@ -215,7 +215,7 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
             Outcome::ProviderOnly => assert!([403, 404].contains(&answer.status.as_u16()), "{what}"),
             Outcome::Free | Outcome::Stream => assert!(!answer.status.is_server_error(), "{what}"),
         }
-        assert!(outcome == Outcome::Free || host.world.views().compute.jobs().count() == jobs, "{what}");
+        assert!(outcome == Outcome::Free || host.world.views().compute.tasks().count() == tasks, "{what}");
         assert!(taken(&host).iter().zip(quota).all(|(now, most)| *now <= most), "{what}");
         work(&host);
     }

@@ -125,7 +125,7 @@ async fn a_move_that_waits_for_a_call_holds_up_no_other() {
     let site = FailoverFixture::start().await;
     site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] })).await;
     site.finish();
-    assert_eq!(site.host.world.views().compute.open_jobs().filter(|job| job.awaits_idle()).count(), 5);
+    assert_eq!(site.host.world.views().compute.open_tasks().filter(|task| task.awaits_idle()).count(), 5);
 }
 
 #[tokio::test]

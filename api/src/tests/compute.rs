@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -59,7 +59,7 @@ impl Engines for FixedMetrics {
         async { Ok(GuestSession { input, output }) }.boxed()
     }
 
-    fn progress(&self, _: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
+    fn progress(&self, _: HostId) -> BoxFuture<'_, Vec<(TaskId, Progress)>> {
         async { Vec::new() }.boxed()
     }
 
@@ -129,9 +129,9 @@ pub(super) fn report(host: &Host, report: Report) {
 pub(super) fn work(host: &Host) {
     loop {
         report(host, Report::Due);
-        let due = host.world.views().compute.open_jobs().find_map(|job| Some((job.id, job.step()?)));
-        let Some((job, step)) = due else { return };
-        report(host, Report::Step { job, step, failures: 0, result: Ok(output_of(step)) });
+        let due = host.world.views().compute.open_tasks().find_map(|task| Some((task.id, task.step()?)));
+        let Some((task, step)) = due else { return };
+        report(host, Report::Step { task, step, failures: 0, result: Ok(output_of(step)) });
     }
 }
 

@@ -70,24 +70,24 @@ impl FailoverFixture {
     /// The hosts that answer do every step that is due, but end no wait for calls.
     pub(super) fn work(&self) {
         for _ in 0..MAX_STEPS {
-            let jobs_count = || self.host.world.views().compute.jobs().count();
-            let before = jobs_count();
+            let task_count = || self.host.world.views().compute.tasks().count();
+            let before = task_count();
             self.report(A, Report::Due);
             let due = {
                 let compute = &self.host.world.views().compute;
-                let mut jobs = compute
-                    .open_jobs()
-                    .filter(|job| !job.awaits_idle() && compute.down_since(job.host()).is_none());
-                let step = jobs.find_map(|job| Some((job.host(), job.id, job.step()?)));
-                let step = step.map(|(host, job, step)| {
-                    (host, Report::Step { job, step, failures: 0, result: Ok(output_of(step)) })
+                let mut tasks = compute
+                    .open_tasks()
+                    .filter(|task| !task.awaits_idle() && compute.down_since(task.host()).is_none());
+                let step = tasks.find_map(|task| Some((task.host(), task.id, task.step()?)));
+                let step = step.map(|(host, task, step)| {
+                    (host, Report::Step { task, step, failures: 0, result: Ok(output_of(step)) })
                 });
                 let mut started = compute.servers().filter(|server| {
                     server.is_on
                         && !matches!(server.condition.0, Condition::Running(_))
                         && compute.down_since(server.place.host).is_none()
                 });
-                let (condition, is_quiet) = (Condition::Running(None), compute.open_jobs().next().is_none());
+                let (condition, is_quiet) = (Condition::Running(None), compute.open_tasks().next().is_none());
                 let start = started.next().filter(|_| is_quiet);
                 step.or(start.map(|server| {
                     (server.place.host, Report::Condition { server: server.id, generation: server.generation, condition })
@@ -95,7 +95,7 @@ impl FailoverFixture {
             };
             match due {
                 Some((host, report)) => self.report(host, report),
-                None if jobs_count() == before => return,
+                None if task_count() == before => return,
                 None => {}
             }
         }
@@ -104,13 +104,13 @@ impl FailoverFixture {
 
     /// Ends the current step of a server's task.
     pub(super) fn end_step(&self, name: &str, result: Result<Output, Problem>) {
-        let (host, job, step) = {
+        let (host, task, step) = {
             let compute = &self.host.world.views().compute;
-            let job =
-                compute.open_jobs().find(|job| job.server() == compute.named(name).map(|server| server.id)).unwrap();
-            (job.host(), job.id, job.step().unwrap())
+            let task =
+                compute.open_tasks().find(|task| task.server() == compute.named(name).map(|server| server.id)).unwrap();
+            (task.host(), task.id, task.step().unwrap())
         };
-        self.report(host, Report::Step { job, step, failures: 0, result });
+        self.report(host, Report::Step { task, step, failures: 0, result });
     }
 
     /// `pbx-b` falls silent after so many seconds, and the log has that 15 s later.
@@ -130,8 +130,8 @@ impl FailoverFixture {
     /// The leader finds that the leases have ended, and the takeovers complete.
     fn end_leases(&self) {
         self.work();
-        let waiting = Vec::from_iter(self.host.world.views().compute.open_jobs().map(|job| job.id));
-        waiting.into_iter().for_each(|job| self.report(A, Report::Lapsed(job)));
+        let waiting = Vec::from_iter(self.host.world.views().compute.open_tasks().map(|task| task.id));
+        waiting.into_iter().for_each(|task| self.report(A, Report::Lapsed(task)));
         self.work();
     }
 

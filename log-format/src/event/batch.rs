@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Actor, ApiTokenId, Fields, Problem};
-use crate::ids::{BatchId, HostId, JobId, RunId, UserId, ServerId};
+use crate::ids::{BatchId, HostId, TaskId, RunId, UserId, ServerId};
 
 named! {
     /// What a batch does with each of its servers.
@@ -90,7 +90,8 @@ pub struct BatchItem {
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The job that does its work, if one does.
-    pub job: Option<JobId>,
+    #[serde(rename = "job")]
+    pub task: Option<TaskId>,
     /// How far it is.
     pub state: BatchItemState,
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, Subject, ServerOption, ServerSpec};
-use crate::ids::{JobId, ServerId};
+use crate::ids::{TaskId, ServerId};
 
 /// The provider has set limits for one server of a customer, or for all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,14 +31,15 @@ impl LimitsImposed {
 
 /// A customer has asked for a job that makes no server, so what it takes counts for his quotas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobCharged {
+pub struct TaskCharged {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
 }
 
-impl JobCharged {
+impl TaskCharged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.job);
+        out.word("job", self.task);
     }
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Fields;
 use super::named::named;
-use crate::ids::{HostId, JobId};
+use crate::ids::{HostId, TaskId};
 
 named! {
     /// How the servers of a replication job are taken over when their host is silent.
@@ -50,16 +50,17 @@ impl FailoverSet {
 
 /// A job waits for a moment without a call until a deadline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobDeadlineSet {
+pub struct TaskDeadlineSet {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The seconds from this event until the deadline.
     pub seconds: u32,
 }
 
-impl JobDeadlineSet {
+impl TaskDeadlineSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.job);
+        out.word("job", self.task);
         out.word("seconds", self.seconds);
     }
 }

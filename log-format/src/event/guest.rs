@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, Sealed, Subject};
-use crate::ids::{JobId, RecoveryPointId};
+use crate::ids::{TaskId, RecoveryPointId};
 
 /// What a user does inside a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,14 +97,15 @@ impl ServerEntered {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GuestSetupSealed {
     /// The job, which starts in the same entry.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The keys, variables and accounts, encrypted. Their key is deleted when the job ends.
     pub setup: Sealed,
 }
 
 impl GuestSetupSealed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.job);
+        out.word("job", self.task);
     }
 }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Fields, Subject};
-use crate::ids::{HostId, JobId};
+use crate::ids::{HostId, TaskId};
 use crate::time::Timestamp;
 
 named! {
@@ -74,7 +74,8 @@ pub struct ServerOutage {
     /// The beginning.
     pub from: Timestamp,
     /// The last task that has stopped the server in it, or has taken it over.
-    pub job: Option<JobId>,
+    #[serde(rename = "job")]
+    pub task: Option<TaskId>,
     /// The time of the data with which it went on. Its writes from then to the beginning are lost.
     pub lost_since: Option<Timestamp>,
 }
@@ -92,7 +93,7 @@ pub struct OutageEnded {
 
 impl OutageEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let ServerOutage { subject, host, cause, is_observed, from, job, lost_since } = &self.outage;
+        let ServerOutage { subject, host, cause, is_observed, from, task, lost_since } = &self.outage;
         subject.list_fields(out);
         out.word("host", host);
         out.word("cause", cause.name());
@@ -100,7 +101,7 @@ impl OutageEnded {
         out.word("from", from);
         out.word("until", self.until);
         out.word("seconds", self.until.since(*from).as_secs());
-        job.iter().for_each(|job| out.word("job", job));
+        task.iter().for_each(|task| out.word("job", task));
         lost_since.iter().for_each(|since| out.word("lost_since", since));
         self.calls_cut.iter().for_each(|calls| out.word("calls_cut", calls));
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::{Fields, Subject};
-use crate::ids::JobId;
+use crate::ids::TaskId;
 
 /// The port of a check that names none.
 pub const DEFAULT_SIP_PORT: u16 = 5060;
@@ -173,7 +173,8 @@ pub struct PhonesCounted {
     /// The server.
     pub subject: Subject,
     /// The task.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// What its host has counted.
     pub count: PhonesBack,
 }
@@ -181,7 +182,7 @@ pub struct PhonesCounted {
 impl PhonesCounted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        out.word("job", self.job);
+        out.word("job", self.task);
         out.word("phones", self.count.phones);
         out.word("back", self.count.back);
         out.word("unheard", self.count.unheard);

@@ -415,15 +415,15 @@ events! {
         /// A virtual server is gone.
         0x0c09 ServerRemoved(ServerRemoved) as "VpsRemoved", schema 1, Audit, level 4;
         /// A job began.
-        0x0c0a JobStarted(JobStarted), schema 1, Audit, level 4;
+        0x0c0a TaskStarted(TaskStarted) as "JobStarted", schema 1, Audit, level 4;
         /// A step of a job is done.
-        0x0c0b JobStepDone(JobStepDone), schema 1, Control, level 4;
+        0x0c0b TaskStepDone(TaskStepDone) as "JobStepDone", schema 1, Control, level 4;
         /// An attempt at a step failed, and another one follows.
-        0x0c0c JobStepFailed(JobStepFailed), schema 1, Control, level 4;
+        0x0c0c TaskStepFailed(TaskStepFailed) as "JobStepFailed", schema 1, Control, level 4;
         /// Another host takes a job up.
-        0x0c0d JobHandedOver(JobHandedOver), schema 1, Control, level 4;
+        0x0c0d TaskHandedOver(TaskHandedOver) as "JobHandedOver", schema 1, Control, level 4;
         /// A job is done or undone.
-        0x0c0e JobEnded(JobEnded), schema 1, Audit, level 4;
+        0x0c0e TaskEnded(TaskEnded) as "JobEnded", schema 1, Audit, level 4;
         /// Hosts have volumes or snapshots to remove.
         0x0c0f LeftoversNoted(LeftoversNoted), schema 1, Control, level 4;
         /// A host has removed one of them.
@@ -443,7 +443,7 @@ events! {
         /// A link has become too slow, or is fast enough again.
         0x0c17 LinkJudged(LinkJudged), schema 1, Control, level 4;
         /// A job has these steps.
-        0x0c18 JobPlanned(JobPlanned), schema 1, Control, level 5;
+        0x0c18 TaskPlanned(TaskPlanned) as "JobPlanned", schema 1, Control, level 5;
         /// A host sees something else of a network's bridge.
         0x0c19 BridgeObserved(BridgeObserved), schema 1, Control, level 5;
         /// A network is the cluster's own, or the administrator's.
@@ -491,7 +491,7 @@ events! {
         /// Replicated servers may run without a lease, or have one again.
         0x0c2f LeasesWaived(LeasesWaived), schema 1, Control, level 11;
         /// A job waits for a moment without a call until a deadline.
-        0x0c30 JobDeadlineSet(JobDeadlineSet), schema 1, Control, level 11;
+        0x0c30 TaskDeadlineSet(TaskDeadlineSet) as "JobDeadlineSet", schema 1, Control, level 11;
         /// A host is to be emptied of its servers, or to get them back.
         0x0c31 DrainSet(DrainSet), schema 1, Audit, level 11;
         /// The backups of a dataset are in a restic repository.
@@ -539,7 +539,7 @@ events! {
         /// The provider set limits for a customer's servers.
         0x0c47 LimitsImposed(LimitsImposed), schema 1, Audit, level 16;
         /// A task counts for the quotas of the customer who asked for it.
-        0x0c48 JobCharged(JobCharged), schema 1, Control, level 16;
+        0x0c48 TaskCharged(TaskCharged) as "JobCharged", schema 1, Control, level 16;
         /// A volume is larger than its server's settings say, or is no longer.
         0x0c49 VolumeMeasured(VolumeMeasured), schema 1, Control, level 16;
         /// A restored state had this server.

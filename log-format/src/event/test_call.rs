@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Fields, Sealed, Subject};
-use crate::ids::JobId;
+use crate::ids::TaskId;
 
 /// The most characters of an account, of its domain, and of an echo number.
 const MAX_WORD: usize = 64;
@@ -206,7 +206,8 @@ pub struct TestCallMade {
     /// Why it was made.
     pub occasion: TestCallOccasion,
     /// The task that has caused it.
-    pub job: Option<JobId>,
+    #[serde(rename = "job")]
+    pub task: Option<TaskId>,
     /// What it has found.
     pub call: TestCall,
 }
@@ -215,8 +216,8 @@ impl TestCallMade {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.word("occasion", self.occasion.name());
-        if let Some(job) = self.job {
-            out.word("job", job);
+        if let Some(task) = self.task {
+            out.word("job", task);
         }
         out.word("result", self.call.fault.map_or("works", TestCallFault::name));
         if let Some(status) = self.call.status {

@@ -149,11 +149,11 @@ impl Event {
                 ComputeEvent::ServerChanged(changed) => changed.before.level().max(changed.after.level()),
                 ComputeEvent::RecoveryPointKept(kept) => kept.point.profile.level(),
                 ComputeEvent::CustomerTollsSet(set) => set.mode?.level(),
-                ComputeEvent::JobPlanned(planned) => {
+                ComputeEvent::TaskPlanned(planned) => {
                     planned.steps.iter().filter_map(|step| step.level()).max()
                 }
-                ComputeEvent::JobStepDone(done) => done.step.level().max(done.output.level()),
-                ComputeEvent::JobStepFailed(failed) => failed.step.level(),
+                ComputeEvent::TaskStepDone(done) => done.step.level().max(done.output.level()),
+                ComputeEvent::TaskStepFailed(failed) => failed.step.level(),
                 ComputeEvent::PacketsFiltered(filtered) => {
                     filtered.packets.iter().any(|packet| packet.is_of_guard()).then_some(Level::new(18))
                 }
@@ -198,7 +198,7 @@ impl Step {
 }
 
 impl Output {
-    /// The level of a result that is younger than `JobStepDone`.
+    /// The level of a result that is younger than `TaskStepDone`.
     fn level(&self) -> Option<Level> {
         matches!(self, Self::Reached | Self::Unchanged(_)).then_some(Level::new(18))
     }

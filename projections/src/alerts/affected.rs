@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, JobKind, RecoveryPoint, Subject};
+use log_format::event::{Alert, TaskKind, RecoveryPoint, Subject};
 use log_format::ids::HostId;
 
 use super::AlertKind;
-use crate::decide::{FailoverHold, Job, OutageReason, Server};
+use crate::decide::{FailoverHold, Task, OutageReason, Server};
 use crate::read::Hosting;
 
 /// A longer text gives way to the title of its kind.
@@ -135,12 +135,12 @@ pub(super) fn outcome_of<'a>(shown: Hosting<'a>, server: &'a Server, host: HostI
     if server.place.host != host {
         return (FailoverOutcome::HasLeft(server.place.host), None);
     }
-    let is_leaving = |job: &&Job| job.server() == Some(server.id) && compute.is_failover(job);
-    if let Some(job) = compute.takeover_of(server).or_else(|| compute.open_jobs().find(is_leaving))
-        && let Some(to) = job.work.target()
+    let is_leaving = |task: &&Task| task.server() == Some(server.id) && compute.is_failover(task);
+    if let Some(task) = compute.takeover_of(server).or_else(|| compute.open_tasks().find(is_leaving))
+        && let Some(to) = task.work.target()
     {
-        let outcome = if compute.is_failover(job) { FailoverOutcome::FailsOver(to.host) } else { FailoverOutcome::TakenOver(to.host) };
-        let point = if let JobKind::Takeover { point, .. } = job.work { Some(point) } else { None };
+        let outcome = if compute.is_failover(task) { FailoverOutcome::FailsOver(to.host) } else { FailoverOutcome::TakenOver(to.host) };
+        let point = if let TaskKind::Takeover { point, .. } = task.work { Some(point) } else { None };
         return (outcome, point.and_then(|point| compute.point(server.id, point, to)));
     }
     let (outage, is_leased) =

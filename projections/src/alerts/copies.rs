@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Server};
+use crate::decide::{Task, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Server};
 use crate::times::DAY;
 use log_format::event::{
-    Alert, BackupExclusion, Destination, JobOutcome, RecoveryPoint, SnapshotPurpose, SubjectKind,
+    Alert, BackupExclusion, Destination, TaskOutcome, RecoveryPoint, SnapshotPurpose, SubjectKind,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -155,11 +155,11 @@ fn failed_run(
     if failing().next().is_none() {
         return;
     }
-    let jobs = plan.runs.iter().rev().flat_map(|run| run.jobs.iter().rev());
-    let mut ends = jobs.filter_map(|job| shown.compute.job(*job)?.end.as_ref());
+    let tasks = plan.runs.iter().rev().flat_map(|run| run.tasks.iter().rev());
+    let mut ends = tasks.filter_map(|task| shown.compute.task(*task)?.end.as_ref());
     let failure =
         ends.find_map(
-            |(at, end)| if let JobOutcome::Failed(problem) = end { Some((*at, problem)) } else { None },
+            |(at, end)| if let TaskOutcome::Failed(problem) = end { Some((*at, problem)) } else { None },
         );
     let is_away = |host: HostId| {
         !is_working(shown, host)
@@ -169,12 +169,12 @@ fn failed_run(
     };
     // The failure was on a host that the server has left since, or at a target that was replaced.
     let is_outdated = |server: &Server| {
-        let jobs = plan.runs.iter().rev().flat_map(|run| run.jobs.iter().rev());
+        let tasks = plan.runs.iter().rev().flat_map(|run| run.tasks.iter().rev());
         let is_failed =
-            |job: &&Job| job.server() == Some(server.id) && matches!(job.end, Some((_, JobOutcome::Failed(_))));
-        jobs.filter_map(|id| shown.compute.job(*id)).find(is_failed).is_some_and(|job| {
-            (server.former_place.is_some() && job.at.host != server.place.host)
-                || job.work.target().is_some_and(|to| is_away(to.host))
+            |task: &&Task| task.server() == Some(server.id) && matches!(task.end, Some((_, TaskOutcome::Failed(_))));
+        tasks.filter_map(|id| shown.compute.task(*id)).find(is_failed).is_some_and(|task| {
+            (server.former_place.is_some() && task.at.host != server.place.host)
+                || task.work.target().is_some_and(|to| is_away(to.host))
         })
     };
     let is_explained = failing().all(|server| {

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::affected::{FailoverOutcome, outcome_of};
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{Dependence, FailoverHold, Job, Server};
+use crate::decide::{Dependence, FailoverHold, Task, Server};
 use crate::plan::lapses::FAULT_SETTLES;
-use log_format::event::{Alert, JobKind, JobOutcome};
+use log_format::event::{Alert, TaskKind, TaskOutcome};
 use log_format::ids::HostId;
 use log_format::time::{Timestamp, format_seconds};
 
@@ -72,17 +72,17 @@ pub(super) fn taken_over<'a>(
     host: HostId,
 ) -> impl Iterator<Item = &'a Server> + use<'a> {
     let since = shown.compute.down_since(host).unwrap_or(alert.since);
-    let is_recent = |job: &&Job| job.end.as_ref().is_none_or(|(at, _)| since <= *at);
-    let is_takeover = |job: &&Job| {
-        matches!((&job.work, &job.end), (JobKind::Takeover { .. }, Some((_, JobOutcome::Completed))))
+    let is_recent = |task: &&Task| task.end.as_ref().is_none_or(|(at, _)| since <= *at);
+    let is_takeover = |task: &&Task| {
+        matches!((&task.work, &task.end), (TaskKind::Takeover { .. }, Some((_, TaskOutcome::Completed))))
     };
     let recorded = shown.views.mail.alerts.get(&alert.id).into_iter().flat_map(|open| &open.alert.servers);
     let ids = shown
         .compute
-        .jobs()
+        .tasks()
         .take_while(is_recent)
         .filter(is_takeover)
-        .filter_map(Job::server)
+        .filter_map(Task::server)
         .chain(recorded.map(|server| server.id));
     BTreeSet::from_iter(ids)
         .into_iter()

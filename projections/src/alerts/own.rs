@@ -216,7 +216,7 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
         SubjectKind::Server => {
             alert.servers.first().and_then(|own| shown.compute.server(own.id)).is_some_and(|server| {
                 // A task may start it again, with the same troubles.
-                let may_run = server.is_on || shown.compute.open_jobs().any(|job| job.server() == Some(server.id));
+                let may_run = server.is_on || shown.compute.open_tasks().any(|task| task.server() == Some(server.id));
                 server.place.host != this || (may_run && facts.servers.iter().all(|own| own.id != server.id))
             })
         }

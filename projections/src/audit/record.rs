@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccountEvent, ComputeEvent, Event, HttpRequest, JobEnded, JobOutcome, Kind, LoginMailOrdered, MailChosen,
+    AccountEvent, ComputeEvent, Event, HttpRequest, TaskEnded, TaskOutcome, Kind, LoginMailOrdered, MailChosen,
     MailEvent, RequestNoted,
 };
 use log_format::ids::{HostId, LogIndex};
@@ -103,7 +103,7 @@ impl Outcome {
 
     pub(super) fn of(main: &Event) -> Self {
         if let Event::Compute(event) = main
-            && let ComputeEvent::JobEnded(JobEnded { ending: JobOutcome::Failed(_), .. }) = **event
+            && let ComputeEvent::TaskEnded(TaskEnded { ending: TaskOutcome::Failed(_), .. }) = **event
         {
             return Self::Error;
         }

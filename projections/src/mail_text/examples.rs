@@ -46,7 +46,7 @@ fn outage(now: Timestamp) -> OutageRecord {
     let (host, cause, lost_since) = (Default::default(), OutageCause::HostDown, Some(copied));
     let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
     OutageRecord {
-        outage: ServerOutage { subject, host, cause, is_observed: true, from, job: None, lost_since },
+        outage: ServerOutage { subject, host, cause, is_observed: true, from, task: None, lost_since },
         until: Some(now),
         calls_cut: Some(2),
         phones: Some(PhonesBack { phones: 420, back: 412, unheard: 0, offices }),

@@ -2,7 +2,7 @@
 //! provider after the takeovers from a host.
 
 use log_format::event::{OutageEnded, PhonesBack, ServerOutage, Subject};
-use log_format::ids::JobId;
+use log_format::ids::TaskId;
 use log_format::time::{Timestamp, format_seconds};
 
 use super::{RenderedMail, Writer, visible};
@@ -60,11 +60,11 @@ impl Writer<'_> {
     }
 
     /// The provider's mail about all servers that were taken over from the same host as this task's.
-    pub(super) fn takeovers_mail(&self, job: JobId, at: Timestamp) -> Option<RenderedMail> {
+    pub(super) fn takeovers_mail(&self, task: TaskId, at: Timestamp) -> Option<RenderedMail> {
         let compute = &self.views.compute;
-        let host = compute.job(job)?.at.host;
-        let jobs = compute.takeovers_from(host, at).into_iter();
-        let records = Vec::from_iter(jobs.filter_map(|job| compute.outages().of_job(job.id)));
+        let host = compute.task(task)?.at.host;
+        let tasks = compute.takeovers_from(host, at).into_iter();
+        let records = Vec::from_iter(tasks.filter_map(|task| compute.outages().of_task(task.id)));
         Some(self.takeovers(&self.host_name(host), records, at))
     }
 

@@ -3,7 +3,7 @@
 use engine_protocol::format_bytes;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, RecoveryPointTested, RecoveryPointLost, PoolJudged,
+    ComputeEvent, Event, TaskEnded, TaskOutcome, Kind, LinkJudged, RecoveryPointTested, RecoveryPointLost, PoolJudged,
     SnapshotPurpose, Text,
 };
 use log_format::time::Timestamp;
@@ -51,11 +51,11 @@ impl Writer<'_> {
             ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
             ComputeEvent::RecoveryPointTested(checked) => Some(self.restore_test_mail(checked, at)),
             ComputeEvent::RecoveryPointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
-            ComputeEvent::PhonesCounted(counted) => self.takeovers_mail(counted.job, at),
-            ComputeEvent::OutageEnded(ended) => self.takeovers_mail(ended.outage.job?, at),
-            ComputeEvent::JobEnded(JobEnded {
+            ComputeEvent::PhonesCounted(counted) => self.takeovers_mail(counted.task, at),
+            ComputeEvent::OutageEnded(ended) => self.takeovers_mail(ended.outage.task?, at),
+            ComputeEvent::TaskEnded(TaskEnded {
                 subject: Some(subject),
-                ending: JobOutcome::Failed(problem),
+                ending: TaskOutcome::Failed(problem),
                 ..
             }) => {
                 let lead = format!(

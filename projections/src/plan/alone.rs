@@ -4,20 +4,20 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::{Fence, RunConfig, Startable, Exclusivity};
-use log_format::event::{BackupExclusion, JobKind, OwnRules, Step, ServerSpec};
+use log_format::event::{BackupExclusion, TaskKind, OwnRules, Step, ServerSpec};
 use log_format::ids::HostId;
 
 use super::servers::run_config;
-use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Job, Report, SYSTEM, Server};
+use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Task, Report, SYSTEM, Server};
 
 /// The servers that should run, and whose data a host has. One that is being made, moved, rolled
 /// back or deleted is left out: only the log knows which of its volumes counts.
 pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     // A failover may stay at its wait for good, as when the majority is lost meanwhile.
-    let is_waiting = |job: &Job| job.is_failover() && job.result_of(Step::Stop).is_none();
+    let is_waiting = |task: &Task| task.is_failover() && task.result_of(Step::Stop).is_none();
     let is_in_doubt =
-        |job: &&Job| job.controls_start_and_stop() && job.work != JobKind::Restart && !is_waiting(job);
-    let in_doubt = BTreeSet::from_iter(compute.open_jobs().filter(is_in_doubt).filter_map(Job::server));
+        |task: &&Task| task.controls_start_and_stop() && task.work != TaskKind::Restart && !is_waiting(task);
+    let in_doubt = BTreeSet::from_iter(compute.open_tasks().filter(is_in_doubt).filter_map(Task::server));
     let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|own| compute.sent_to(&own.site.name)));
     let entry = |server: &Server| {
         let (pool, exclusivity) = if server.place.host == host {

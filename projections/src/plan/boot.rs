@@ -9,7 +9,7 @@ use log_format::ids::ServerId;
 use super::leases::HostContext;
 use super::reconciler::Effect;
 use super::servers::{Action, ActionKey, PlannedAction};
-use crate::decide::{Compute, Job};
+use crate::decide::{Compute, Task};
 
 /// How long after its start a host waits for a majority. Then it starts the servers that need no
 /// lease from the state that it has.
@@ -77,8 +77,8 @@ impl Boot {
                     || !(is_confirmed || self.is_alone(at.now))
                     || self.awaits_site(*server, at, effects)
             }
-            (ActionKey::Step(job, ..), Action::StartLeased(_)) => {
-                at.compute.job(*job).and_then(Job::server).is_some_and(|server| self.awaits_site(server, at, effects))
+            (ActionKey::Step(task, ..), Action::StartLeased(_)) => {
+                at.compute.task(*task).and_then(Task::server).is_some_and(|server| self.awaits_site(server, at, effects))
             }
             // The snapshot of a copy would have outdated data and the present time. A host with an
             // old disk would also repeat the copies in the log that it catches up with.
@@ -111,7 +111,7 @@ impl Boot {
 /// Whether the log has gone past a part of a copy that was planned from an older state.
 fn is_over(name: &ActionKey, compute: &Compute) -> bool {
     match name {
-        ActionKey::Step(job, step, _) => compute.job(*job).and_then(Job::step) != Some(*step),
+        ActionKey::Step(task, step, _) => compute.task(*task).and_then(Task::step) != Some(*step),
         ActionKey::DetectChanges(server, run) | ActionKey::Routine(server, run) => {
             compute.routine_of(*server).is_none_or(|routine| routine.run != *run)
         }

@@ -5,14 +5,14 @@ use ipnet::IpNet;
 use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, ServerSpec};
 
 use super::servers::{Action, restore_test_copy_fence, fence, run_config};
-use crate::decide::{Compute, Job, Server};
+use crate::decide::{Compute, Task, Server};
 
-pub(super) fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
-    let server = compute.server(job.server()?)?;
+pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> {
+    let server = compute.server(task.server()?)?;
     // A question to a machine changes its port, so only one that has a check gets it.
     let may_ask = server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
     let probe = health_probe_of(compute, server, compute.health_check_of_copy(server.id, &server.profile)).filter(|_| may_ask);
-    Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(fence(compute, server.id)?, job.snapshot_point())))
+    Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(fence(compute, server.id)?, task.snapshot_point())))
 }
 
 /// What a host asks one of its servers for a check; `None` if that is none.
@@ -30,17 +30,17 @@ pub fn nic_of(compute: &Compute, server: &Server) -> Option<NicConfig> {
     run_config(compute, &server.profile, &server.place.pool).nic
 }
 
-pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
+pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest> {
     // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
     // settings.
-    let point = compute.point_booted_by(job);
-    let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
-    let mut definition = test_boot_config(compute, &profile, &job.at.pool);
+    let point = compute.point_booted_by(task);
+    let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| task.profile.clone())?;
+    let mut definition = test_boot_config(compute, &profile, &task.at.pool);
     definition.expects_sip =
         point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == ImportResult::ORIGIN;
-    let check = compute.health_check_of_copy(job.server()?, &profile);
+    let check = compute.health_check_of_copy(task.server()?, &profile);
     definition.test_health_check = Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
-    Some(EngineRequest::TestBoot(restore_test_copy_fence(job), definition))
+    Some(EngineRequest::TestBoot(restore_test_copy_fence(task), definition))
 }
 
 /// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a

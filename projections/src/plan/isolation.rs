@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use engine_protocol::{Inbound, Isolation, Reach, tunnel_address};
-use log_format::event::{JobKind, NetworkRouting, ServerNetwork};
+use log_format::event::{TaskKind, NetworkRouting, ServerNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, Job, SYSTEM, Server};
+use crate::decide::{Compute, Task, SYSTEM, Server};
 
 /// The addresses and ports at which the cluster's hosts listen.
 #[derive(Debug, Clone, Default)]
@@ -32,8 +32,8 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
     hosts.extend(own_networks.map(|network| network.gateway));
     let private: Vec<&ServerNetwork> =
         compute.networks().filter(|network| network.customer != SYSTEM).collect();
-    let comes = |job: &&Job| matches!(&job.work, JobKind::Move { to } | JobKind::Takeover { to, .. } if to.host == host);
-    let coming: BTreeSet<_> = compute.open_jobs().filter(comes).filter_map(Job::server).collect();
+    let comes = |task: &&Task| matches!(&task.work, TaskKind::Move { to } | TaskKind::Takeover { to, .. } if to.host == host);
+    let coming: BTreeSet<_> = compute.open_tasks().filter(comes).filter_map(Task::server).collect();
     let reach = |server: &Server| {
         let customer = server.profile.customer.as_str();
         let open = private.iter().filter(|network| compute.is_open_to(network, customer));

@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{HostFault, JobKind};
+use log_format::event::{HostFault, TaskKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Job, OutageReason, Report, Server};
+use crate::decide::{Compute, Task, OutageReason, Report, Server};
 
 /// How long a lost uplink or a broken pool lasts before servers leave. By then the other hosts have
 /// reported it too, if they share it.
@@ -59,15 +59,15 @@ impl Lapses {
     /// The takeovers that need wait no longer, and the failovers that can begin. `compute` must be
     /// a committed state: a takeover that is only proposed stops no renewal.
     pub fn due(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
-        let has_lapsed = |job: &&Job| {
-            matches!(job.work, JobKind::Takeover { is_forced: false, .. })
-                && compute.may_lapse(job)
-                && job
+        let has_lapsed = |task: &&Task| {
+            matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
+                && compute.may_lapse(task)
+                && task
                     .server()
                     .and_then(|id| compute.server(id))
                     .is_some_and(|server| !compute.needs_claims(server) && self.has_ended(compute, server, leader))
         };
-        let lapsed = compute.open_jobs().filter(has_lapsed).map(|job| Report::Lapsed(job.id));
+        let lapsed = compute.open_tasks().filter(has_lapsed).map(|task| Report::Lapsed(task.id));
         // A failover begins only once it need not wait, so a host that returns sooner keeps its
         // servers.
         let is_due = |server: &&Server| {

@@ -2,11 +2,11 @@
 
 use engine_protocol::{Manifest, ManifestAddress, ManifestNic};
 use ipnet::IpNet;
-use log_format::event::{JobKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, ServerOption, ServerSpec};
+use log_format::event::{TaskKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, ServerOption, ServerSpec};
 use log_format::ids::{ClusterId, Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, FoundRecoveryPoint, Job, SYSTEM, Server};
+use crate::decide::{Compute, FoundRecoveryPoint, Task, SYSTEM, Server};
 
 /// Writes the manifests of one cluster.
 #[derive(Debug, Clone, Copy)]
@@ -38,10 +38,10 @@ impl Manifests<'_> {
     }
 
     /// The manifest of the snapshot that a job has taken and is copying.
-    pub fn of_copy(self, job: &Job) -> Option<Manifest> {
-        let (server, taken) = (self.compute.server(job.server()?)?, job.result_of(Step::Snapshot)?);
+    pub fn of_copy(self, task: &Task) -> Option<Manifest> {
+        let (server, taken) = (self.compute.server(task.server()?)?, task.result_of(Step::Snapshot)?);
         Some(Manifest {
-            point: Some(job.point()),
+            point: Some(task.point()),
             answers_sip: taken.output.has_answered(),
             ..self.of_spec(server.id, &server.profile, taken.at)
         })
@@ -63,10 +63,10 @@ impl Manifests<'_> {
     /// The manifests of the copies that are on their way to a host, each with its pool. So a copy
     /// describes itself before it counts as made.
     pub fn of_copies_to(self, host: HostId) -> impl Iterator<Item = (String, Manifest)> {
-        self.compute.open_jobs().filter_map(move |job| {
-            let JobKind::Copy { to, .. } = &job.work else { return None };
-            let is_here = to.host == host && job.repository.is_none();
-            Some((to.pool.clone(), is_here.then(|| self.of_copy(job))??))
+        self.compute.open_tasks().filter_map(move |task| {
+            let TaskKind::Copy { to, .. } = &task.work else { return None };
+            let is_here = to.host == host && task.repository.is_none();
+            Some((to.pool.clone(), is_here.then(|| self.of_copy(task))??))
         })
     }
 

@@ -311,9 +311,9 @@ impl Reconciler {
                 *stage = Stage::AwaitsRenewal(at.now);
             }
             let Stage::AwaitsRenewal(since) = *stage else { continue };
-            if let ActionKey::Step(job, Step::MakeVolume, _) = planned.name
+            if let ActionKey::Step(task, Step::MakeVolume, _) = planned.name
                 && let Some(until) =
-                    at.compute.job(job).and_then(|job| self.promises.binding_until(at.compute, job))
+                    at.compute.task(task).and_then(|task| self.promises.binding_until(at.compute, task))
                 && at.now < until
             {
                 *stage = Stage::Waits(until);

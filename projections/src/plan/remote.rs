@@ -1,12 +1,12 @@
 //! What a host does for a step that needs a repository or a site.
 
 use engine_protocol::{Manifest, RepositoryRequest, TransferRequest};
-use log_format::event::{Destination, JobKind, Step, StoreKind};
+use log_format::event::{Destination, TaskKind, Step, StoreKind};
 use log_format::ids::RecoveryPointId;
 
 use super::manifests::Manifests;
 use super::servers::{restore_test_copy_fence, fence};
-use crate::decide::{Compute, Job};
+use crate::decide::{Compute, Task};
 
 /// The work of one step outside the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,80 +38,80 @@ pub enum RemoteStep {
 }
 
 /// The work of a job's current step; `None` if that needs neither a repository nor a site.
-pub fn remote_step(manifests: Manifests<'_>, job: &Job) -> Option<RemoteStep> {
-    let (compute, step) = (manifests.compute, job.step()?);
-    if let Some(dataset) = &job.repository {
-        return repository_request(manifests, job)
+pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> {
+    let (compute, step) = (manifests.compute, task.step()?);
+    if let Some(dataset) = &task.repository {
+        return repository_request(manifests, task)
             .map(|request| RemoteStep::InRepository(dataset.clone(), request));
     }
-    let site = job.site.clone()?;
+    let site = task.site.clone()?;
     if step == Step::SendToSite {
-        let run = job.run().and_then(|run| compute.run(run)).map(|(_, run)| &run.settings.0);
+        let run = task.run().and_then(|run| compute.run(run)).map(|(_, run)| &run.settings.0);
         let Some(Destination::Site(_, keep)) = run else { return None };
-        let base = compute.last_sent_to(&site, job.server()?).filter(|base| base.place == job.at);
+        let base = compute.last_sent_to(&site, task.server()?).filter(|base| base.place == task.at);
         return Some(RemoteStep::Send {
-            transfer: transfer(compute, job, job.point(), base.map(|base| base.id))?,
-            manifest: Box::new(manifests.of_copy(job)?),
-            store: compute.pool(&job.at)?.kind.inner(job.profile.as_ref()?.engine),
+            transfer: transfer(compute, task, task.point(), base.map(|base| base.id))?,
+            manifest: Box::new(manifests.of_copy(task)?),
+            store: compute.pool(&task.at)?.kind.inner(task.profile.as_ref()?.engine),
             keep: *keep,
             site,
         });
     }
     let is_last = step == Step::LastFetch;
-    let point = if is_last { job.source_point()? } else { job.second_point() };
-    let transfer = TransferRequest { is_return: true, ..transfer(compute, job, point, None)? };
+    let point = if is_last { task.source_point()? } else { task.second_point() };
+    let transfer = TransferRequest { is_return: true, ..transfer(compute, task, point, None)? };
     (is_last || step == Step::Fetch).then_some(RemoteStep::Fetch { site, transfer, is_last })
 }
 
-const fn limit_of(job: &Job) -> Option<u32> {
-    if let JobKind::Copy { limit_mbps, .. } = job.work { limit_mbps } else { None }
+const fn limit_of(task: &Task) -> Option<u32> {
+    if let TaskKind::Copy { limit_mbps, .. } = task.work { limit_mbps } else { None }
 }
 
-fn transfer(compute: &Compute, job: &Job, point: RecoveryPointId, base: Option<RecoveryPointId>) -> Option<TransferRequest> {
+fn transfer(compute: &Compute, task: &Task, point: RecoveryPointId, base: Option<RecoveryPointId>) -> Option<TransferRequest> {
     Some(TransferRequest {
-        job: job.id,
-        fence: fence(compute, job.server()?)?,
+        task: task.id,
+        fence: fence(compute, task.server()?)?,
         point,
-        from_pool: job.at.pool.clone(),
-        to_host: job.at.host,
-        to_pool: job.at.pool.clone(),
+        from_pool: task.at.pool.clone(),
+        to_host: task.at.host,
+        to_pool: task.at.pool.clone(),
         expected_base: base,
-        limit_mbps: limit_of(job),
+        limit_mbps: limit_of(task),
         is_return: false,
     })
 }
 
-fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryRequest> {
-    let (compute, step, pool) = (manifests.compute, job.step()?, job.at.pool.clone());
+fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<RepositoryRequest> {
+    let (compute, step, pool) = (manifests.compute, task.step()?, task.at.pool.clone());
     if step == Step::Tidy {
-        let state = compute.repository(job.repository.as_ref()?)?;
+        let state = compute.repository(task.repository.as_ref()?)?;
         let expired = state.expired.keys().copied().collect();
         Some(RepositoryRequest::Tidy { expired, may_create: !state.is_open, maintenance: compute.maintenance_of(state) })
     } else if step == Step::Upload {
-        let manifest = Box::new(manifests.of_copy(job)?);
+        let manifest = Box::new(manifests.of_copy(task)?);
         Some(RepositoryRequest::Upload {
             pool,
-            snapshot: job.snapshot_point(),
+            snapshot: task.snapshot_point(),
             manifest,
-            limit_mbps: limit_of(job),
+            limit_mbps: limit_of(task),
         })
     } else if step == Step::CheckTarget {
-        Some(RepositoryRequest::Find { server: job.server()?, pool, point: job.source_point()? })
+        Some(RepositoryRequest::Find { server: task.server()?, pool, point: task.source_point()? })
     } else if step == Step::ReplaceVolume {
         Some(RepositoryRequest::Replace {
-            fence: fence(compute, job.server()?)?,
+            fence: fence(compute, task.server()?)?,
             pool,
-            point: job.source_point()?,
+            point: task.source_point()?,
         })
     } else {
-        let is_restore_test = matches!(job.work, JobKind::RestoreTest { .. });
-        let fence = if is_restore_test { restore_test_copy_fence(job) } else { fence(compute, job.server()?)? };
-        let point = job.source_point().filter(|_| step == Step::MakeVolume)?;
+        let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
+        let fence = if is_restore_test { restore_test_copy_fence(task) } else { fence(compute, task.server()?)? };
+        let point = task.source_point().filter(|_| step == Step::MakeVolume)?;
         Some(RepositoryRequest::Restore {
             fence,
             pool,
             point,
-            has_new_owner: compute.restores_for_new_owner(job),
+            has_new_owner: compute.restores_for_new_owner(task),
         })
     }
 }

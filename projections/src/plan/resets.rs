@@ -1,7 +1,7 @@
 //! When the TCP resets of a telephone system are hidden from its phones.
 
 use engine_protocol::{EngineRequest, HiddenResets};
-use log_format::event::JobKind;
+use log_format::event::TaskKind;
 
 use super::servers::{ActionKey, PlannedAction};
 use crate::decide::{Compute, Server};
@@ -16,11 +16,11 @@ pub fn before(
     (planned, order): (&PlannedAction, &EngineRequest),
     ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
-    let job = if let ActionKey::Step(job, ..) = planned.name { compute.job(job) } else { None };
+    let task = if let ActionKey::Step(task, ..) = planned.name { compute.task(task) } else { None };
     let (fence, grace) = if let EngineRequest::Stop(fence, grace) = order {
-        job.is_none_or(|job| job.work != JobKind::Delete).then_some((fence, Some(*grace)))?
+        task.is_none_or(|task| task.work != TaskKind::Delete).then_some((fence, Some(*grace)))?
     } else if let EngineRequest::Start(fence, _) = order {
-        (planned.is_start || job.is_some()).then_some((fence, None))?
+        (planned.is_start || task.is_some()).then_some((fence, None))?
     } else {
         return None;
     };

@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
+    Condition, EngineKind, TaskKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
     ProblemCode, Sealed, Source, Step, ServerOption, ServerSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{Epoch, HostId, TaskId, RecoveryPointId, RunId, ServerId};
 
 use super::checks::{probed_snapshot, test_boot};
 use super::shared;
-use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Server};
+use crate::decide::{Compute, HOUSEKEEPING, Task, Report, Routine, RoutineResult, Run, ScheduleState, Server};
 use engine_protocol::{
     ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, TargetRequirements,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
@@ -28,7 +28,7 @@ const HEAD_START_SECONDS: u64 = 5;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ActionKey {
     /// An attempt at a step of a job, with the number of earlier failed attempts.
-    Step(JobId, Step, u8),
+    Step(TaskId, Step, u8),
     /// Starting, stopping or reconfiguring a server. Its answer says how a stop went, so only a
     /// stop with less grace cancels it.
     Power(ServerId),
@@ -70,17 +70,17 @@ pub enum Action {
     /// Wait until this server has no call.
     AwaitIdle(ServerId),
     /// Run the command of this update.
-    RunCommand(JobId),
+    RunCommand(TaskId),
     /// Wait until the server of this update serves as it did before.
-    AwaitService(JobId),
+    AwaitService(TaskId),
     /// Find out whether phones would reach the server of this move.
-    CheckService(JobId),
+    CheckService(TaskId),
     /// Wait until the server of this move is reached as it was before.
-    AwaitArrival(JobId),
+    AwaitArrival(TaskId),
     /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
     /// Carry out this job's step with a repository or a site, which needs their secrets.
-    Remote(JobId),
+    Remote(TaskId),
     /// Fetch the description of a running machine, and ask whether this host could continue it.
     CheckHardware(LiveMove),
     /// Bring a running machine to this host, once its lease here is renewed.
@@ -198,15 +198,15 @@ impl PlannedAction {
             };
             return Some(Report::Routines(vec![(server, run, result)]));
         }
-        let ActionKey::Step(job, step, failures) = self.name else { return None };
-        Some(Report::Step { job, step, failures, result })
+        let ActionKey::Step(task, step, failures) = self.name else { return None };
+        Some(Report::Step { task, step, failures, result })
     }
 }
 
 /// The actions that a host has to perform now. `running` lists the servers that its engines run;
 /// `None`: that is not known.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
-    let steps = compute.open_jobs().filter_map(|job| plan_job_step(compute, job, host));
+    let steps = compute.open_tasks().filter_map(|task| plan_task_step(compute, task, host));
     let own = compute.servers_by_priority(host).into_iter();
     let powers = own
         .filter_map(|server| plan_power_action(compute, server, running?.iter().find(|found| found.server == server.id)));
@@ -257,24 +257,24 @@ pub fn takeover_wait(compute: &Compute, server: &Server) -> Duration {
 pub fn expected_transfer(
     compute: &Compute,
     from: HostId,
-    (job, server): (JobId, ServerId),
+    (task, server): (TaskId, ServerId),
 ) -> Option<TransferRequest> {
     let routine = compute.routine_of(server).filter(|routine| routine.has_changed && routine.from.host == from);
     let routine =
-        routine.map(|routine| routine_transfer(server, routine)).filter(|transfer| transfer.job == job);
-    routine.or_else(|| transfer_request(compute, compute.job(job).filter(|job| job.host() == from)?))
+        routine.map(|routine| routine_transfer(server, routine)).filter(|transfer| transfer.task == task);
+    routine.or_else(|| transfer_request(compute, compute.task(task).filter(|task| task.host() == from)?))
 }
 
 /// How urgent the heavy steps of a task are. A routine copy has no task.
-pub fn priority_of(compute: &Compute, job: JobId) -> Priority {
+pub fn priority_of(compute: &Compute, task: TaskId) -> Priority {
     let is_spare =
-        |job: &Job| matches!(job.work, JobKind::Copy { .. } | JobKind::RestoreTest { .. } | JobKind::Tidy(_));
-    if compute.job(job).is_none_or(is_spare) { Priority::Background } else { Priority::Usual }
+        |task: &Task| matches!(task.work, TaskKind::Copy { .. } | TaskKind::RestoreTest { .. } | TaskKind::Tidy(_));
+    if compute.task(task).is_none_or(is_spare) { Priority::Background } else { Priority::Usual }
 }
 
 fn routine_transfer(server: ServerId, routine: &Routine) -> TransferRequest {
     TransferRequest {
-        job: JobId::new(routine.point.get()),
+        task: TaskId::new(routine.point.get()),
         fence: Fence { server, epoch: routine.epoch },
         point: routine.point,
         from_pool: routine.from.pool.clone(),
@@ -296,243 +296,243 @@ fn plan_routine(server: ServerId, routine: &Routine) -> PlannedAction {
 }
 
 /// The snapshot transfer that a job's current step needs.
-pub fn transfer_request(compute: &Compute, job: &Job) -> Option<TransferRequest> {
-    if matches!(job.work, JobKind::Rollback { .. }) {
-        return returning_transfer(compute, job);
+pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferRequest> {
+    if matches!(task.work, TaskKind::Rollback { .. }) {
+        return returning_transfer(compute, task);
     }
     let (server, to) =
-        (job.server()?, job.work.target().filter(|_| compute.host_with_blocking_leftover(job).is_none())?);
+        (task.server()?, task.work.target().filter(|_| compute.host_with_blocking_leftover(task).is_none())?);
     let common = || {
         let mut there = compute.points_of(server).iter().filter(|point| point.place == *to);
-        there.rfind(|point| compute.point(server, point.id, &job.at).is_some()).map(|point| point.id)
+        there.rfind(|point| compute.point(server, point.id, &task.at).is_some()).map(|point| point.id)
     };
-    let (point, expected_base) = if job.step()? == Step::LastSend && job.sends_last_changes() {
-        (job.last_point(), common())
-    } else if job.step()? == Step::LastSend {
-        let is_third = job.output_of(Step::SecondSend).is_some();
-        (job.last_point(), Some(if is_third { job.second_point() } else { job.point() }))
-    } else if job.step()? == Step::SecondSend {
-        (job.second_point(), Some(job.point()))
+    let (point, expected_base) = if task.step()? == Step::LastSend && task.sends_last_changes() {
+        (task.last_point(), common())
+    } else if task.step()? == Step::LastSend {
+        let is_third = task.output_of(Step::SecondSend).is_some();
+        (task.last_point(), Some(if is_third { task.second_point() } else { task.point() }))
+    } else if task.step()? == Step::SecondSend {
+        (task.second_point(), Some(task.point()))
     } else {
-        (job.step().filter(|step| *step == Step::Send).map(|_| job.point())?, common())
+        (task.step().filter(|step| *step == Step::Send).map(|_| task.point())?, common())
     };
     Some(TransferRequest {
-        job: job.id,
+        task: task.id,
         fence: fence(compute, server)?,
         point,
-        from_pool: job.at.pool.clone(),
+        from_pool: task.at.pool.clone(),
         to_host: to.host,
         to_pool: to.pool.clone(),
         expected_base,
-        limit_mbps: if let JobKind::Copy { limit_mbps, .. } = job.work { limit_mbps } else { None },
+        limit_mbps: if let TaskKind::Copy { limit_mbps, .. } = task.work { limit_mbps } else { None },
         is_return: false,
     })
 }
 
 /// The transfer that copies the point of a rollback to the pool of the server.
-fn returning_transfer(compute: &Compute, job: &Job) -> Option<TransferRequest> {
-    let (JobKind::Rollback { point, from, .. }, Some(Step::Send)) = (&job.work, job.step()) else {
+fn returning_transfer(compute: &Compute, task: &Task) -> Option<TransferRequest> {
+    let (TaskKind::Rollback { point, from, .. }, Some(Step::Send)) = (&task.work, task.step()) else {
         return None;
     };
     Some(TransferRequest {
-        job: job.id,
-        fence: fence(compute, job.server()?)?,
+        task: task.id,
+        fence: fence(compute, task.server()?)?,
         point: *point,
         from_pool: from.pool.clone(),
-        to_host: job.at.host,
-        to_pool: job.at.pool.clone(),
+        to_host: task.at.host,
+        to_pool: task.at.pool.clone(),
         expected_base: None,
         limit_mbps: None,
         is_return: true,
     })
 }
 
-fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
-    let step = job.step().filter(|_| compute.host_with_blocking_leftover(job).is_none())?;
-    if (step != Step::Snapshot && compute.awaits_repository(job)) || compute.awaits_empty_pool(job) {
+fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<PlannedAction> {
+    let step = task.step().filter(|_| compute.host_with_blocking_leftover(task).is_none())?;
+    if (step != Step::Snapshot && compute.awaits_repository(task)) || compute.awaits_empty_pool(task) {
         return None;
     }
-    let name = ActionKey::Step(job.id, step, job.failures);
-    if let JobKind::Takeover { to, is_forced, .. } = &job.work
+    let name = ActionKey::Step(task.id, step, task.failures);
+    if let TaskKind::Takeover { to, is_forced, .. } = &task.work
         && to.host == host
-        && compute.may_lapse(job)
+        && compute.may_lapse(task)
     {
         // The watch reports when its claims have fenced the server.
-        if !is_forced && compute.needs_claims(compute.server(job.server()?)?) {
+        if !is_forced && compute.needs_claims(compute.server(task.server()?)?) {
             return None;
         }
         let after =
-            if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.server(job.server()?)?) };
+            if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.server(task.server()?)?) };
         #[cfg(bug = "lease_not_awaited")]
         let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
-        let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
+        let lapsed = Report::Step { task: task.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(PlannedAction { after, ..PlannedAction::new(name, Action::Report(lapsed)) });
     }
     // A source that is back keeps its server, and the leader cancels the failover.
-    let gives_way = step == Step::Stop && compute.gives_way(job);
+    let gives_way = step == Step::Stop && compute.gives_way(task);
     #[cfg(bug = "returning_source_loses")]
     let gives_way = gives_way && !log_format::planted::is_on("returning_source_loses");
-    if gives_way && compute.may_lapse(job) {
+    if gives_way && compute.may_lapse(task) {
         return None;
     }
-    if job.host() != host && compute.may_outwait_target(job) {
+    if task.host() != host && compute.may_outwait_target(task) {
         // The machine runs at the target under a lease there, which is not renewed from now on.
-        let mut there = compute.server(job.server()?)?.clone();
-        (there.place, there.is_on) = (job.work.target()?.clone(), true);
-        let lapsed = Report::Step { job: job.id, step, failures: job.failures, result: Ok(Output::Lapsed) };
+        let mut there = compute.server(task.server()?)?.clone();
+        (there.place, there.is_on) = (task.work.target()?.clone(), true);
+        let lapsed = Report::Step { task: task.id, step, failures: task.failures, result: Ok(Output::Lapsed) };
         return Some(PlannedAction {
             after: takeover_wait(compute, &there),
             ..PlannedAction::new(name, Action::Report(lapsed))
         });
     }
-    let action = (job.host() == host && !shared::awaits_single_volume(compute, job, step)).then(|| {
-        repository_step(job, step)
-            .or_else(|| shared_step(compute, job, step))
-            .or_else(|| action_for_step(compute, job, step))
+    let action = (task.host() == host && !shared::awaits_single_volume(compute, task, step)).then(|| {
+        repository_step(task, step)
+            .or_else(|| shared_step(compute, task, step))
+            .or_else(|| action_for_step(compute, task, step))
     })??;
     let is_scheduled =
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
-    let is_patient = job.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
+    let is_patient = task.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
     let pauses = if is_patient { SCHEDULED_RETRY_DELAYS_SECONDS } else { RETRY_DELAYS_SECONDS };
-    let pause = job.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)).copied());
-    let pause = pause.or_else(|| would_delay_boot(compute, job).then_some(HEAD_START_SECONDS));
+    let pause = task.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)).copied());
+    let pause = pause.or_else(|| would_delay_boot(compute, task).then_some(HEAD_START_SECONDS));
     Some(PlannedAction { after: Duration::from_secs(pause.unwrap_or(0)), ..PlannedAction::new(name, action) })
 }
 
 /// Whether a job is about to copy a telephone system that boots on its new host. Its phones come
 /// first.
-fn would_delay_boot(compute: &Compute, job: &Job) -> bool {
+fn would_delay_boot(compute: &Compute, task: &Task) -> bool {
     let is_unasked =
-        job.run().and_then(|run| compute.run(run)).is_some_and(|(_, run)| run.command == HOUSEKEEPING);
+        task.run().and_then(|run| compute.run(run)).is_some_and(|(_, run)| run.command == HOUSEKEEPING);
     let boots = |server: &Server| {
         server.is_on
             && server.former_place.is_some()
             && compute.is_telephone_system(server)
-            && job.started_at.since(server.condition.1).as_secs() < HEAD_START_SECONDS
+            && task.started_at.since(server.condition.1).as_secs() < HEAD_START_SECONDS
     };
-    is_unasked && job.done.is_empty() && job.server().and_then(|id| compute.server(id)).is_some_and(boots)
+    is_unasked && task.done.is_empty() && task.server().and_then(|id| compute.server(id)).is_some_and(boots)
 }
 
 /// The action of a rollback's step that reads a backup in a repository.
-fn repository_step(job: &Job, step: Step) -> Option<Action> {
-    let reads_backup = job.repository.is_some() && matches!(step, Step::CheckTarget | Step::ReplaceVolume);
-    reads_backup.then_some(Action::Remote(job.id))
+fn repository_step(task: &Task, step: Step) -> Option<Action> {
+    let reads_backup = task.repository.is_some() && matches!(step, Step::CheckTarget | Step::ReplaceVolume);
+    reads_backup.then_some(Action::Remote(task.id))
 }
 
 /// The action of a step that only a shared pool has, or that differs there.
-fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let (own, server) = (|| fence(compute, job.server()?), || compute.server(job.server()?));
-    let order = match (step, &job.work) {
-        (Step::MakePool, JobKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
-            let make = SharedRequest::MakePool(job.at.pool.clone(), ceph.0.clone(), Password(String::new()));
+fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
+    let (own, server) = (|| fence(compute, task.server()?), || compute.server(task.server()?));
+    let order = match (step, &task.work) {
+        (Step::MakePool, TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
+            let make = SharedRequest::MakePool(task.at.pool.clone(), ceph.0.clone(), Password(String::new()));
             return Some(Action::Request(EngineRequest::Shared(make), Some(ceph.1.clone())));
         }
         // A source that answers needs no fence.
-        (Step::Stop, JobKind::Takeover { .. }) if job.keeps_volume() => {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, server()?));
-            return Some(Action::Both(stop, shared::detach(own()?, &job.at)));
+        (Step::Stop, TaskKind::Takeover { .. }) if task.keeps_volume() => {
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, task, server()?));
+            return Some(Action::Both(stop, shared::detach(own()?, &task.at)));
         }
         // A deletion that loses its host after this step leaves only a wipe, which attaches nothing.
-        (Step::Stop, JobKind::Delete)
-            if compute.is_shared(&job.at)
+        (Step::Stop, TaskKind::Delete)
+            if compute.is_shared(&task.at)
                 && shared::is_unconfirmed(server()?)
-                && compute.pool_broken_since(&job.at).is_none() =>
+                && compute.pool_broken_since(&task.at).is_none() =>
         {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, job, server()?));
+            let stop = EngineRequest::Stop(own()?, grace_in(compute, task, server()?));
             return Some(Action::Both(shared::attach_again(server()?), stop));
         }
         // A machine that is switched off during its live move gets no start that would attach it.
-        (Step::Start, _) if job.is_live() && job.keeps_volume() && !server()?.is_on => {
+        (Step::Start, _) if task.is_live() && task.keeps_volume() && !server()?.is_on => {
             shared::attach_again(server()?)
         }
         // This works in a full Ceph too, which takes no claim and no write.
-        (Step::Wipe, _) if compute.is_shared(&job.at) && compute.empties_image(job) => {
-            return Some(Action::Both(shared::discard(own()?, &job.at), EngineRequest::Wipe(own()?)));
+        (Step::Wipe, _) if compute.is_shared(&task.at) && compute.empties_image(task) => {
+            return Some(Action::Both(shared::discard(own()?, &task.at), EngineRequest::Wipe(own()?)));
         }
-        (Step::Wipe, _) if compute.is_shared(&job.at) => {
+        (Step::Wipe, _) if compute.is_shared(&task.at) => {
             return Some(Action::Both(shared::attach_again(server()?), EngineRequest::Wipe(own()?)));
         }
         (Step::Fence, work) => {
             EngineRequest::Shared(SharedRequest::Fence(own()?, work.target()?.pool.clone()))
         }
-        (Step::Attach, JobKind::RestoreTest { .. }) => shared::attach_for(compute, job, restore_test_copy_fence(job))?,
-        (Step::Attach, _) => shared::attach_for(compute, job, own()?)?,
-        (Step::Detach, _) => shared::detach(own()?, &job.at),
+        (Step::Attach, TaskKind::RestoreTest { .. }) => shared::attach_for(compute, task, restore_test_copy_fence(task))?,
+        (Step::Attach, _) => shared::attach_for(compute, task, own()?)?,
+        (Step::Detach, _) => shared::detach(own()?, &task.at),
         _ => return None,
     };
     Some(Action::Request(order, None))
 }
 
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each step")]
-fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
-    let (own, server) = (|| fence(compute, job.server()?), || compute.server(job.server()?));
-    let order = match (step, &job.work) {
-        (Step::MakePool, JobKind::MakePool { kind, site }) => {
-            EngineRequest::MakePool { name: job.at.pool.clone(), kind: *kind, site: site.clone() }
+fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
+    let (own, server) = (|| fence(compute, task.server()?), || compute.server(task.server()?));
+    let order = match (step, &task.work) {
+        (Step::MakePool, TaskKind::MakePool { kind, site }) => {
+            EngineRequest::MakePool { name: task.at.pool.clone(), kind: *kind, site: site.clone() }
         }
-        (Step::ChangePool, JobKind::ChangePool(change)) => {
-            EngineRequest::ChangePool(job.at.pool.clone(), change.clone())
+        (Step::ChangePool, TaskKind::ChangePool(change)) => {
+            EngineRequest::ChangePool(task.at.pool.clone(), change.clone())
         }
-        (Step::Snapshot, JobKind::Copy { .. }) => return probed_snapshot(compute, job),
-        (Step::Snapshot, _) | (Step::LastSnapshot, JobKind::Rollback { .. }) => {
-            EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
+        (Step::Snapshot, TaskKind::Copy { .. }) => return probed_snapshot(compute, task),
+        (Step::Snapshot, _) | (Step::LastSnapshot, TaskKind::Rollback { .. }) => {
+            EngineRequest::Snapshot(fence(compute, task.reads()?)?, task.point())
         }
-        (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, job.second_point()),
-        (Step::LastSnapshot, JobKind::Takeover { .. }) => return last_snapshot_of_takeover(compute, job),
-        (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, job.last_point()),
+        (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, task.second_point()),
+        (Step::LastSnapshot, TaskKind::Takeover { .. }) => return last_snapshot_of_takeover(compute, task),
+        (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, task.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
-            return transfer_request(compute, job).map(Action::Transfer);
+            return transfer_request(compute, task).map(Action::Transfer);
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
-            EngineRequest::CheckRequirements(target_requirements(compute, job, server()?))
+            EngineRequest::CheckRequirements(target_requirements(compute, task, server()?))
         }
-        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, job, server()?)),
+        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, task, server()?)),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
         (Step::Start, _) if server()?.is_on => return Some(Action::StartLeased(start_request(compute, server()?))),
         (Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback, _)
             if server()?.is_on && matches!(server()?.condition.0, Condition::Running(_)) =>
         {
-            return job.server().map(Action::AwaitIdle);
+            return task.server().map(Action::AwaitIdle);
         }
-        (Step::RunCommand, _) => return Some(Action::RunCommand(job.id)),
-        (Step::CheckService, _) => return Some(Action::CheckService(job.id)),
-        (Step::AwaitService, JobKind::Update { .. }) => return Some(Action::AwaitService(job.id)),
-        (Step::AwaitService, _) if job.output_of(Step::CheckService).is_some_and(Output::has_answered) => {
-            return Some(Action::AwaitArrival(job.id));
+        (Step::RunCommand, _) => return Some(Action::RunCommand(task.id)),
+        (Step::CheckService, _) => return Some(Action::CheckService(task.id)),
+        (Step::AwaitService, TaskKind::Update { .. }) => return Some(Action::AwaitService(task.id)),
+        (Step::AwaitService, _) if task.output_of(Step::CheckService).is_some_and(Output::has_answered) => {
+            return Some(Action::AwaitArrival(task.id));
         }
         (
             Step::Start | Step::AwaitService | Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback,
             _,
         ) => {
             let result = Ok(Output::Done);
-            return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
+            return Some(Action::Report(Report::Step { task: task.id, step, failures: task.failures, result }));
         }
-        (Step::CheckHardware, _) => return live_move(compute, job).map(Action::CheckHardware),
-        (Step::Migrate, _) => return live_move(compute, job).map(Action::Migrate),
+        (Step::CheckHardware, _) => return live_move(compute, task).map(Action::CheckHardware),
+        (Step::Migrate, _) => return live_move(compute, task).map(Action::Migrate),
         (Step::CheckArrival, _) => EngineRequest::Migration(MigrationRequest::Conclude(own()?)),
         (Step::Wipe, _) => EngineRequest::Wipe(own()?),
-        (Step::MakeVolume, _) if job.repository.is_none() => return make_volume(compute, job),
+        (Step::MakeVolume, _) if task.repository.is_none() => return make_volume(compute, task),
         (
             Step::MakeVolume | Step::Upload | Step::Tidy | Step::SendToSite | Step::Fetch | Step::LastFetch,
             _,
         ) => {
-            return Some(Action::Remote(job.id));
+            return Some(Action::Remote(task.id));
         }
         (Step::Receive, _) => EngineRequest::Archive(ArchiveRequest::AwaitImport(own()?)),
-        (Step::AdoptPool, JobKind::AdoptPool(path)) => EngineRequest::Archive(ArchiveRequest::AdoptPool {
-            name: job.at.pool.clone(),
+        (Step::AdoptPool, TaskKind::AdoptPool(path)) => EngineRequest::Archive(ArchiveRequest::AdoptPool {
+            name: task.at.pool.clone(),
             path: path.clone(),
         }),
-        (Step::Try, _) => test_boot(compute, job)?,
-        (Step::Unpack, JobKind::AddImage { source, .. }) => EngineRequest::AddImage {
-            image: job.added_image_id(),
-            pool: job.at.pool.clone(),
+        (Step::Try, _) => test_boot(compute, task)?,
+        (Step::Unpack, TaskKind::AddImage { source, .. }) => EngineRequest::AddImage {
+            image: task.added_image_id(),
+            pool: task.at.pool.clone(),
             source: source.clone(),
         },
         (Step::ReplaceVolume | Step::RecoverVolume, _) => {
-            let point = if step == Step::ReplaceVolume { job.source_point()? } else { job.point() };
-            EngineRequest::ReplaceVolume { fence: own()?, pool: job.at.pool.clone(), point }
+            let point = if step == Step::ReplaceVolume { task.source_point()? } else { task.point() };
+            EngineRequest::ReplaceVolume { fence: own()?, pool: task.at.pool.clone(), point }
         }
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _)
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
@@ -540,40 +540,40 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
     Some(Action::Request(order, None))
 }
 
-fn last_snapshot_of_takeover(compute: &Compute, job: &Job) -> Option<Action> {
-    let server = compute.server(job.server()?)?;
+fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
+    let server = compute.server(task.server()?)?;
     let fence = fence(compute, server.id)?;
-    let snapshot = EngineRequest::Snapshot(fence, job.last_point());
+    let snapshot = EngineRequest::Snapshot(fence, task.last_point());
     // If the lease has ended before the stop did, the server may still be shutting down.
-    if job.output_of(Step::Stop) == Some(&Output::Lapsed) {
-        return Some(Action::Both(EngineRequest::Stop(fence, grace_in(compute, job, server)), snapshot));
+    if task.output_of(Step::Stop) == Some(&Output::Lapsed) {
+        return Some(Action::Both(EngineRequest::Stop(fence, grace_in(compute, task, server)), snapshot));
     }
     Some(Action::Request(snapshot, None))
 }
 
 /// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile
 /// may shorten them.
-fn grace_in(compute: &Compute, job: &Job, server: &Server) -> u32 {
-    let is_for_owner = matches!(job.work, JobKind::Restart | JobKind::Rollback { .. });
+fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
+    let is_for_owner = matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. });
     let usual = if is_for_owner { server.profile.grace_seconds } else { compute.grace_for_provider(server) };
-    if job.is_switched_off { usual.min(server.stop_grace) } else { usual }
+    if task.is_switched_off { usual.min(server.stop_grace) } else { usual }
 }
 
 /// What a live move brings to its target. The source sends a machine only for such a move.
-pub fn live_move(compute: &Compute, job: &Job) -> Option<LiveMove> {
-    let (server, to) = (compute.server(job.server()?)?, job.work.target()?);
-    let fence = Fence { server: server.id, epoch: job.epoch };
-    Some(LiveMove { from: job.at.host, fence, definition: run_config(compute, &server.profile, &to.pool) })
+pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
+    let (server, to) = (compute.server(task.server()?)?, task.work.target()?);
+    let fence = Fence { server: server.id, epoch: task.epoch };
+    Some(LiveMove { from: task.at.host, fence, definition: run_config(compute, &server.profile, &to.pool) })
 }
 
 /// What the host must have on which a job starts its server. A takeover goes on with too little
 /// memory, since the alternative may be no server at all.
-fn target_requirements(compute: &Compute, job: &Job, server: &Server) -> TargetRequirements {
+fn target_requirements(compute: &Compute, task: &Task, server: &Server) -> TargetRequirements {
     TargetRequirements {
         server: server.id,
-        definition: run_config(compute, &server.profile, &job.work.target().unwrap_or(&job.at).pool),
-        point: job.source_point().or(job.output_of(Step::SecondSend).map(|_| job.second_point())),
-        is_memory_checked: server.is_on && matches!(job.work, JobKind::Move { .. }),
+        definition: run_config(compute, &server.profile, &task.work.target().unwrap_or(&task.at).pool),
+        point: task.source_point().or(task.output_of(Step::SecondSend).map(|_| task.second_point())),
+        is_memory_checked: server.is_on && matches!(task.work, TaskKind::Move { .. }),
     }
 }
 
@@ -588,15 +588,15 @@ pub(super) fn fence(compute: &Compute, server: ServerId) -> Option<Fence> {
     Some(Fence { server, epoch: compute.server(server)?.epoch })
 }
 
-pub(super) const fn restore_test_copy_fence(job: &Job) -> Fence {
-    Fence { server: job.restore_test_copy_id(), epoch: Epoch::new(1) }
+pub(super) const fn restore_test_copy_fence(task: &Task) -> Fence {
+    Fence { server: task.restore_test_copy_id(), epoch: Epoch::new(1) }
 }
 
-fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
-    let (fence, of) = (Fence { server: job.server()?, epoch: job.epoch }, job.reads()?);
+fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
+    let (fence, of) = (Fence { server: task.server()?, epoch: task.epoch }, task.reads()?);
     let from = |point: RecoveryPointId| Contents::Point { of, point };
-    let (fence, contents, secret) = match &job.work {
-        JobKind::Create { source, password, .. } => {
+    let (fence, contents, secret) = match &task.work {
+        TaskKind::Create { source, password, .. } => {
             let contents = match source {
                 Source::Template(name) => Contents::Template(name.clone()),
                 Source::Image(path) => Contents::Image(path.clone()),
@@ -604,40 +604,40 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
             };
             (fence, contents, password.clone())
         }
-        JobKind::Clone { .. } => (fence, from(job.point()), None),
-        JobKind::Move { .. } => (fence, from(job.last_point()), None),
-        JobKind::Takeover { .. } if job.has_sent_last_changes() => (fence, from(job.last_point()), None),
-        JobKind::Restore { point, .. } | JobKind::Takeover { point, .. } => (fence, from(*point), None),
-        JobKind::RestoreTest { point } => (restore_test_copy_fence(job), from(*point), None),
-        JobKind::MakePool { .. }
-        | JobKind::ChangePool(_)
-        | JobKind::Delete
-        | JobKind::Copy { .. }
-        | JobKind::AddImage { .. }
-        | JobKind::Snapshot { .. }
-        | JobKind::Rollback { .. }
-        | JobKind::Stop { .. }
-        | JobKind::Import
-        | JobKind::AdoptPool(_)
-        | JobKind::Tidy(_)
-        | JobKind::Update { .. }
-        | JobKind::Restart => return None,
+        TaskKind::Clone { .. } => (fence, from(task.point()), None),
+        TaskKind::Move { .. } => (fence, from(task.last_point()), None),
+        TaskKind::Takeover { .. } if task.has_sent_last_changes() => (fence, from(task.last_point()), None),
+        TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => (fence, from(*point), None),
+        TaskKind::RestoreTest { point } => (restore_test_copy_fence(task), from(*point), None),
+        TaskKind::MakePool { .. }
+        | TaskKind::ChangePool(_)
+        | TaskKind::Delete
+        | TaskKind::Copy { .. }
+        | TaskKind::AddImage { .. }
+        | TaskKind::Snapshot { .. }
+        | TaskKind::Rollback { .. }
+        | TaskKind::Stop { .. }
+        | TaskKind::Import
+        | TaskKind::AdoptPool(_)
+        | TaskKind::Tidy(_)
+        | TaskKind::Update { .. }
+        | TaskKind::Restart => return None,
     };
-    let pool = job.work.target().unwrap_or(&job.at).pool.clone();
+    let pool = task.work.target().unwrap_or(&task.at).pool.clone();
     let is_about_disk =
         |option: &&ServerOption| matches!(option, ServerOption::Disk(_) | ServerOption::Uefi(_) | ServerOption::Iso(_));
     let machine = compute.server(fence.server).filter(|server| server.profile.engine == EngineKind::Qemu);
     let options =
         machine.iter().flat_map(|server| &server.profile.options).filter(is_about_disk).cloned().collect();
-    let is_clone = matches!(job.work, JobKind::Clone { .. });
+    let is_clone = matches!(task.work, TaskKind::Clone { .. });
     let source = compute
         .source_server(fence.server)
-        .filter(|_| machine.is_some() && matches!(job.work, JobKind::Restore { .. }));
+        .filter(|_| machine.is_some() && matches!(task.work, TaskKind::Restore { .. }));
     let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.server)));
     let setup = GuestSetup {
         is_clone,
-        has_new_owner: compute.restores_for_new_owner(job),
-        is_second_volume: job.stays_on_host(),
+        has_new_owner: compute.restores_for_new_owner(task),
+        is_second_volume: task.stays_on_host(),
         id_at_source,
         options,
         ..GuestSetup::default()
@@ -690,8 +690,8 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
 }
 
 fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Running>) -> Option<PlannedAction> {
-    let mut jobs = compute.open_jobs().filter(|job| job.server() == Some(server.id));
-    if jobs.any(Job::controls_start_and_stop) {
+    let mut tasks = compute.open_tasks().filter(|task| task.server() == Some(server.id));
+    if tasks.any(Task::controls_start_and_stop) {
         return None;
     }
     let (fence, known) = (Fence { server: server.id, epoch: server.epoch }, &server.condition.0);
@@ -778,9 +778,9 @@ fn plan_leftover_removal(
         }
         LeftoverKind::Snapshot(point) => {
             // Keep the snapshot while a job may use it as a transfer's base or to create a volume.
-            let uses = |job: &Job| {
+            let uses = |task: &Task| {
                 let is_reading = matches!(
-                    job.step(),
+                    task.step(),
                     Some(
                         Step::Send
                             | Step::SecondSend
@@ -792,10 +792,10 @@ fn plan_leftover_removal(
                     )
                 );
                 let is_rolled_back_to =
-                    matches!(job.work, JobKind::Rollback { point: own, .. } if own == point);
-                job.reads() == Some(server) && (is_reading || is_rolled_back_to)
+                    matches!(task.work, TaskKind::Rollback { point: own, .. } if own == point);
+                task.reads() == Some(server) && (is_reading || is_rolled_back_to)
             };
-            if compute.open_jobs().any(uses)
+            if compute.open_tasks().any(uses)
                 || compute.routine_of(server).is_some_and(|routine| routine.has_changed)
             {
                 return None;

@@ -1,10 +1,10 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
 use engine_protocol::{Attachment, EngineRequest, Fence, OrphanedImage, SharedRequest};
-use log_format::event::{Condition, JobKind, Leftover, LeftoverKind, PoolRef, Step, ServerOption, ServerSpec};
+use log_format::event::{Condition, TaskKind, Leftover, LeftoverKind, PoolRef, Step, ServerOption, ServerSpec};
 use log_format::ids::{Epoch, HostId, ServerId};
 
-use crate::decide::{Compute, Job, Server};
+use crate::decide::{Compute, Task, Server};
 
 fn attachment(fence: Fence, place: &PoolRef, profile: &ServerSpec) -> Attachment {
     let (pool, disk_bytes) =
@@ -13,13 +13,13 @@ fn attachment(fence: Fence, place: &PoolRef, profile: &ServerSpec) -> Attachment
 }
 
 /// The request of a job's step `Attach`, for the server or the drill's copy with this fence.
-pub(super) fn attach_for(compute: &Compute, job: &Job, fence: Fence) -> Option<EngineRequest> {
-    let is_restore_test = matches!(job.work, JobKind::RestoreTest { .. });
-    let booted = compute.point_booted_by(job).filter(|_| is_restore_test);
-    let profile = booted.map(|point| &point.profile).or(job.profile.as_ref())?;
-    let usual = attachment(fence, job.work.target().unwrap_or(&job.at), profile);
+pub(super) fn attach_for(compute: &Compute, task: &Task, fence: Fence) -> Option<EngineRequest> {
+    let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
+    let booted = compute.point_booted_by(task).filter(|_| is_restore_test);
+    let profile = booted.map(|point| &point.profile).or(task.profile.as_ref())?;
+    let usual = attachment(fence, task.work.target().unwrap_or(&task.at), profile);
     Some(EngineRequest::Shared(SharedRequest::Attach(Attachment {
-        is_new: !job.keeps_volume(),
+        is_new: !task.keeps_volume(),
         is_restore_test,
         ..usual
     })))
@@ -66,7 +66,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
 
 /// Whether a host may lack the image with this leftover for a moment, and so would not find it.
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
-    let is_moving = || compute.open_jobs().any(|job| job.server() == Some(leftover.server) && job.keeps_volume());
+    let is_moving = || compute.open_tasks().any(|task| task.server() == Some(leftover.server) && task.keeps_volume());
     let is_abandoned = || {
         compute.image_to_inherit(leftover.server, &leftover.place).is_some()
             || compute.abandoned_on(leftover.place.host).any(|(server, _)| server == leftover.server)
@@ -84,7 +84,7 @@ pub(super) const fn is_unconfirmed(server: &Server) -> bool {
 /// Whether a machine has arrived live, and its move has ended before the start that attaches its
 /// image.
 pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
-    let has_only_arrived = |job: &Job| job.arrival().is_some() && job.output_of(Step::Start).is_none();
+    let has_only_arrived = |task: &Task| task.arrival().is_some() && task.output_of(Step::Start).is_none();
     compute.last_move_of(server.id).is_some_and(has_only_arrived)
 }
 
@@ -103,9 +103,9 @@ pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
 }
 
 /// Whether a step waits until its host has one volume of the server. A detach forgets the other.
-pub(super) fn awaits_single_volume(compute: &Compute, job: &Job, step: Step) -> bool {
-    job.reads().is_some_and(|server| match job.keeps_volume() {
-        true => has_second_volume(compute, server, job.host()),
+pub(super) fn awaits_single_volume(compute: &Compute, task: &Task, step: Step) -> bool {
+    task.reads().is_some_and(|server| match task.keeps_volume() {
+        true => has_second_volume(compute, server, task.host()),
         false => matches!(step, Step::Snapshot | Step::LastSnapshot) && is_volume_in_doubt(compute, server),
     })
 }

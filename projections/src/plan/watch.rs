@@ -11,13 +11,13 @@ use engine_protocol::fencing::{
 };
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, FenceStageSet, GuestPath, HostFault, JobKind, LeftoverKind, Mac, Output, HealthCheckSetting, Step,
+    Condition, FenceStageSet, GuestPath, HostFault, TaskKind, LeftoverKind, Mac, Output, HealthCheckSetting, Step,
     ServerNetwork,
 };
-use log_format::ids::{Epoch, HostId, JobId};
+use log_format::ids::{Epoch, HostId, TaskId};
 
 use super::servers::takeover_wait;
-use crate::decide::{Compute, FencingReport, Job, ProbeVerdict, Report, Server};
+use crate::decide::{Compute, FencingReport, Task, ProbeVerdict, Report, Server};
 
 /// After so long without a ping, a standby asks for the servers of a host. That harms nobody.
 pub const SUSPECT_AFTER: Duration = Duration::from_millis(1_200);
@@ -31,7 +31,7 @@ const ORDERLY_STOP: Duration = Duration::from_secs(8);
 pub struct Watch {
     host: HostId,
     /// When this process first saw each takeover to its host wait for the source.
-    waiting: BTreeMap<JobId, Duration>,
+    waiting: BTreeMap<TaskId, Duration>,
     /// The agent's last verdict about each network of the orders, by name.
     verdicts: BTreeMap<String, ProbeVerdict>,
 }
@@ -45,23 +45,23 @@ impl Watch {
     /// The orders, without their key. `unheard` has the hosts whose pings are overdue.
     pub fn orders(&mut self, compute: &Compute, unheard: &[HostId], now: Duration) -> Orders {
         let is_own =
-            |job: &&Job| job.ends_lease() && job.work.target().is_some_and(|to| to.host == self.host);
-        let takeovers = Vec::from_iter(compute.open_jobs().filter(is_own));
-        let since = |job: &&Job| (job.id, self.waiting.get(&job.id).copied().unwrap_or(now));
+            |task: &&Task| task.ends_lease() && task.work.target().is_some_and(|to| to.host == self.host);
+        let takeovers = Vec::from_iter(compute.open_tasks().filter(is_own));
+        let since = |task: &&Task| (task.id, self.waiting.get(&task.id).copied().unwrap_or(now));
         self.waiting = takeovers.iter().map(since).collect();
         let is_suspect = |host: &HostId| unheard.contains(host) || compute.down_since(*host).is_some();
         let mut watched = BTreeMap::new();
         let suspects = compute.engine_hosts().filter(|host| *host != self.host).filter(is_suspect);
         let asked = suspects.flat_map(|host| compute.servers_at(host));
         let asked = asked.filter(|server| server.is_on && self.stands_by(compute, server)).map(|server| (server, WatchMode::Ask));
-        let claimed = takeovers.iter().filter_map(|job| {
-            let has_waited = self.waiting.get(&job.id).is_some_and(|since| *since + ORDERLY_STOP <= now);
-            let mode = match job.step() {
-                Some(Step::Stop) if compute.gives_way(job) => WatchMode::ClaimIfSilent,
-                Some(Step::Stop) if !has_waited && !is_suspect(&job.at.host) => WatchMode::Ask,
+        let claimed = takeovers.iter().filter_map(|task| {
+            let has_waited = self.waiting.get(&task.id).is_some_and(|since| *since + ORDERLY_STOP <= now);
+            let mode = match task.step() {
+                Some(Step::Stop) if compute.gives_way(task) => WatchMode::ClaimIfSilent,
+                Some(Step::Stop) if !has_waited && !is_suspect(&task.at.host) => WatchMode::Ask,
                 _ => WatchMode::Claim,
             };
-            Some((compute.server(job.server()?)?, mode))
+            Some((compute.server(task.server()?)?, mode))
         });
         for (server, mode) in asked.chain(claimed).filter(|(server, _)| compute.fence_of(server.id).is_some()) {
             let order = order_for(compute, server, (server.place.host, compute.settled_epoch(server)), mode);
@@ -118,7 +118,7 @@ impl Watch {
     /// The claims go on until the former host has stopped its instance, so that an overlap ends as
     /// soon as any frame passes.
     fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
-        compute.leftovers().filter_map(move |(left, job)| {
+        compute.leftovers().filter_map(move |(left, task)| {
             let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains else {
                 return None;
             };
@@ -128,8 +128,8 @@ impl Watch {
             }
             // The state forgets old jobs, and a host may be away for longer.
             let is_takeover = compute
-                .job(job?)
-                .is_none_or(|job| matches!(job.work, JobKind::Takeover { .. }) && job.at == left.place);
+                .task(task?)
+                .is_none_or(|task| matches!(task.work, TaskKind::Takeover { .. }) && task.at == left.place);
             let server = compute.server(left.server).filter(|server| is_takeover && server.place.host != left.place.host)?;
             let is_concerned = server.place.host == self.host || self.stands_by(compute, server);
             (is_concerned && left.place.host != self.host).then_some(())?;
@@ -205,11 +205,11 @@ impl Watch {
         let answers = ids.into_iter().filter_map(|id| compute.server(*id)).filter_map(news);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
-            let job = compute.job(*id).filter(|job| compute.may_lapse(job))?;
-            let server = compute.server(job.server()?).filter(|server| compute.needs_claims(server))?;
+            let task = compute.task(*id).filter(|task| compute.may_lapse(task))?;
+            let server = compute.server(task.server()?).filter(|server| compute.needs_claims(server))?;
             let is_over = watch_status(server)?.is_fenced && *since + takeover_wait(compute, server) <= now;
             is_over.then_some(Report::Step {
-                job: *id,
+                task: *id,
                 step: Step::Stop,
                 failures: 0,
                 result: Ok(Output::Lapsed),

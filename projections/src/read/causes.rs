@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use log_format::codec;
 use log_format::envelope::Envelope;
-use log_format::event::{AccountEvent, ComputeEvent, Event, HostEvent, JobKind, JobStarted, Kind, MailEvent};
-use log_format::ids::{BatchId, HostId, JobId, LogIndex, ServerId};
+use log_format::event::{AccountEvent, ComputeEvent, Event, HostEvent, TaskKind, TaskStarted, Kind, MailEvent};
+use log_format::ids::{BatchId, HostId, TaskId, LogIndex, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::AlertKind;
@@ -25,7 +25,7 @@ enum Source {
     Batch(BatchId),
     Removal(String),
     Alert(ServerId),
-    Task(JobId),
+    Task(TaskId),
 }
 
 /// The causes of entries.
@@ -89,7 +89,7 @@ fn sources_in(event: &Event) -> Vec<Source> {
             ComputeEvent::HostCapabilitiesReported(event) if event.capabilities.is_none() => Source::Fault(event.host),
             ComputeEvent::DrainSet(event) => Source::Drain(event.host),
             ComputeEvent::BatchOrdered(event) => Source::Batch(event.batch),
-            ComputeEvent::JobStarted(event) if interrupts(&event.work) => Source::Task(event.job),
+            ComputeEvent::TaskStarted(event) if interrupts(&event.work) => Source::Task(event.task),
             _ => return Vec::new(),
         },
         _ => return Vec::new(),
@@ -97,10 +97,10 @@ fn sources_in(event: &Event) -> Vec<Source> {
     vec![source]
 }
 
-const fn interrupts(work: &JobKind) -> bool {
+const fn interrupts(work: &TaskKind) -> bool {
     matches!(
         work,
-        JobKind::Move { .. } | JobKind::Takeover { .. } | JobKind::Restart | JobKind::Rollback { .. }
+        TaskKind::Move { .. } | TaskKind::Takeover { .. } | TaskKind::Restart | TaskKind::Rollback { .. }
     )
 }
 
@@ -108,7 +108,7 @@ const fn interrupts(work: &JobKind) -> bool {
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events have a cause in the log")]
 fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
     let of_task =
-        |job: JobId| compute.job(job).filter(|job| interrupts(&job.work)).map(|job| Source::Task(job.id));
+        |task: TaskId| compute.task(task).filter(|task| interrupts(&task.work)).map(|task| Source::Task(task.id));
     let source = match event {
         Event::Mail(event) => {
             let MailEvent::AlertsRaised(raised) = &**event else { return Vec::new() };
@@ -117,12 +117,12 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
         }
         Event::Compute(event) => match &**event {
             ComputeEvent::BatchAdvanced(event) => Some(Source::Batch(event.batch)),
-            ComputeEvent::JobStarted(started) => source_of_task(started, compute),
-            ComputeEvent::JobEnded(event) => of_task(event.job),
-            ComputeEvent::PhonesCounted(event) => of_task(event.job),
-            ComputeEvent::TestCallMade(event) => event.job.and_then(of_task),
-            ComputeEvent::OutageEnded(event) => match (event.outage.job, event.outage.cause) {
-                (Some(job), _) => of_task(job),
+            ComputeEvent::TaskStarted(started) => source_of_task(started, compute),
+            ComputeEvent::TaskEnded(event) => of_task(event.task),
+            ComputeEvent::PhonesCounted(event) => of_task(event.task),
+            ComputeEvent::TestCallMade(event) => event.task.and_then(of_task),
+            ComputeEvent::OutageEnded(event) => match (event.outage.task, event.outage.cause) {
+                (Some(task), _) => of_task(task),
                 (None, log_format::event::OutageCause::HostDown) => {
                     compute.outages().open_of(event.outage.subject.id).map(|open| Source::Fault(open.host))
                 }
@@ -136,18 +136,18 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other tasks follow a schedule")]
-fn source_of_task(started: &JobStarted, compute: &Compute) -> Option<Source> {
+fn source_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
     let server = compute
         .server(started.subject.as_ref()?.id)
         .filter(|_| started.by == log_format::event::Actor::System)?;
     let host = server.place.host;
     Some(match &started.work {
-        JobKind::Takeover { .. } => Source::Fault(host),
-        JobKind::Move { .. } if compute.outage_of(server).is_some() => Source::Fault(host),
-        JobKind::Move { .. } if compute.is_draining(host) => Source::Drain(host),
-        JobKind::Move { to } => Source::Drain(to.host),
-        JobKind::Restart => Source::Alert(server.id),
-        JobKind::Delete => Source::Removal(server.profile.customer.clone()),
+        TaskKind::Takeover { .. } => Source::Fault(host),
+        TaskKind::Move { .. } if compute.outage_of(server).is_some() => Source::Fault(host),
+        TaskKind::Move { .. } if compute.is_draining(host) => Source::Drain(host),
+        TaskKind::Move { to } => Source::Drain(to.host),
+        TaskKind::Restart => Source::Alert(server.id),
+        TaskKind::Delete => Source::Removal(server.profile.customer.clone()),
         _ => return None,
     })
 }

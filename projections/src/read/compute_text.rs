@@ -3,11 +3,11 @@
 use engine_protocol::format_bytes;
 use log_format::event::{
     LeaseAbsence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
-    HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
+    HostFault, ImageOffer, TaskEnded, TaskKind, TaskOutcome, TaskStarted, OutageEnded, PoolChange, PurgeCause,
     Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, ServerChanged,
     ServerEntered, ServerLocation,
 };
-use log_format::ids::{HostId, JobId};
+use log_format::ids::{HostId, TaskId};
 use log_format::time::format_seconds;
 
 use super::account_text::named;
@@ -291,8 +291,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let which = if imposed.server.is_some() { "a server" } else { "all servers" };
             format!("The provider set limits for {which} of {}.", named(&imposed.customer))
         }
-        ComputeEvent::JobCharged(charged) => {
-            format!("The task {:.8} counts for its customer's quotas.", charged.job.to_string())
+        ComputeEvent::TaskCharged(charged) => {
+            format!("The task {:.8} counts for its customer's quotas.", charged.task.to_string())
         }
         ComputeEvent::PhonesCounted(counted) if counted.count.phones == 0 => {
             format!("{} had no phones that were awaited.", named(&counted.subject.name))
@@ -448,8 +448,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let state = if waived.is_waived { "is not needed for now" } else { "is in force again" };
             format!("The lease of {servers} {state}.")
         }
-        ComputeEvent::JobDeadlineSet(set) => {
-            format!("{} waits up to {} s for a moment without a call.", task_phrase(set.job), set.seconds)
+        ComputeEvent::TaskDeadlineSet(set) => {
+            format!("{} waits up to {} s for a moment without a call.", task_phrase(set.task), set.seconds)
         }
         ComputeEvent::DrainSet(set) if set.is_draining => {
             format!("{} is emptied, and takes no new servers.", host(set.host))
@@ -572,7 +572,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::ImageRemoved(removed) => format!("The image {} was removed.", named(&removed.name)),
         ComputeEvent::GuestSetupSealed(sealed) => {
-            format!("{} gives its server SSH keys, variables or SIP accounts.", task_phrase(sealed.job))
+            format!("{} gives its server SSH keys, variables or SIP accounts.", task_phrase(sealed.task))
         }
         ComputeEvent::ServerEntered(entered) => describe_access(entered),
         ComputeEvent::FaultObserved(observed) => describe_fault(&host(observed.host), observed),
@@ -617,34 +617,34 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ServerRemoved(removed) => format!("{} is gone.", server_phrase(&removed.subject)),
-        ComputeEvent::JobStarted(started) => describe_job_start(started, host),
-        ComputeEvent::JobPlanned(planned) => match &planned.cause {
-            Some(cause) => format!("{} turns back: {}.", task_phrase(planned.job), named(&cause.detail)),
+        ComputeEvent::TaskStarted(started) => describe_task_start(started, host),
+        ComputeEvent::TaskPlanned(planned) => match &planned.cause {
+            Some(cause) => format!("{} turns back: {}.", task_phrase(planned.task), named(&cause.detail)),
             None => {
-                format!("{} has {}.", task_phrase(planned.job), counted(planned.steps.len() as u64, "step"))
+                format!("{} has {}.", task_phrase(planned.task), counted(planned.steps.len() as u64, "step"))
             }
         },
-        ComputeEvent::JobStepDone(done) => {
-            format!("{} has done the step {}.", task_phrase(done.job), done.step.name())
+        ComputeEvent::TaskStepDone(done) => {
+            format!("{} has done the step {}.", task_phrase(done.task), done.step.name())
         }
-        ComputeEvent::JobStepFailed(failed) => {
+        ComputeEvent::TaskStepFailed(failed) => {
             format!(
                 "{} tries the step {} again: {}.",
-                task_phrase(failed.job),
+                task_phrase(failed.task),
                 failed.step.name(),
                 named(&failed.problem.detail)
             )
         }
-        ComputeEvent::JobHandedOver(handed) => {
-            format!("{} goes on at {}.", task_phrase(handed.job), host(handed.to.host))
+        ComputeEvent::TaskHandedOver(handed) => {
+            format!("{} goes on at {}.", task_phrase(handed.task), host(handed.to.host))
         }
-        ComputeEvent::JobEnded(JobEnded { job, ending, .. }) => match ending {
-            JobOutcome::Completed => format!("{} is done.", task_phrase(*job)),
-            JobOutcome::Failed(problem) => {
-                format!("{} failed and is undone: {}.", task_phrase(*job), named(&problem.detail))
+        ComputeEvent::TaskEnded(TaskEnded { task, ending, .. }) => match ending {
+            TaskOutcome::Completed => format!("{} is done.", task_phrase(*task)),
+            TaskOutcome::Failed(problem) => {
+                format!("{} failed and is undone: {}.", task_phrase(*task), named(&problem.detail))
             }
-            JobOutcome::Cancelled(by) => {
-                did(by, &format!("cancelled the {}", task_phrase(*job).to_lowercase()))
+            TaskOutcome::Cancelled(by) => {
+                did(by, &format!("cancelled the {}", task_phrase(*task).to_lowercase()))
             }
         },
         ComputeEvent::LeftoversNoted(noted) => {
@@ -727,8 +727,8 @@ fn server_phrase(subject: &Subject) -> String {
     format!("The virtual server {}", named(&subject.name))
 }
 
-fn task_phrase(job: JobId) -> String {
-    format!("Task {:.8}", job.to_string())
+fn task_phrase(task: TaskId) -> String {
+    format!("Task {:.8}", task.to_string())
 }
 
 fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> String {
@@ -782,19 +782,19 @@ fn describe_condition(condition: &Condition) -> String {
     }
 }
 
-fn describe_job_start(
-    JobStarted { job, subject, at, work, by }: &JobStarted,
+fn describe_task_start(
+    TaskStarted { task, subject, at, work, by }: &TaskStarted,
     host: impl Fn(HostId) -> String,
 ) -> String {
     let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
-        JobKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
-        JobKind::ChangePool(PoolChange::Grow(bytes)) => {
+        TaskKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
+        TaskKind::ChangePool(PoolChange::Grow(bytes)) => {
             format!("grow the pool {name} on {} to {}", host(at.host), format_bytes(*bytes))
         }
-        JobKind::ChangePool(PoolChange::Remove) => format!("remove the pool {name} on {}", host(at.host)),
-        JobKind::ChangePool(PoolChange::Scrub) => format!("scrub the pool {name} on {}", host(at.host)),
-        JobKind::ChangePool(PoolChange::Replace { old, new }) => {
+        TaskKind::ChangePool(PoolChange::Remove) => format!("remove the pool {name} on {}", host(at.host)),
+        TaskKind::ChangePool(PoolChange::Scrub) => format!("scrub the pool {name} on {}", host(at.host)),
+        TaskKind::ChangePool(PoolChange::Replace { old, new }) => {
             format!(
                 "replace the disk {} of the pool {name} on {} with {}",
                 named(old),
@@ -802,29 +802,29 @@ fn describe_job_start(
                 named(new)
             )
         }
-        JobKind::Create { .. } => format!("create {name}"),
-        JobKind::Clone { .. } => format!("make the clone {name}"),
-        JobKind::Restore { .. } => format!("restore {name}"),
-        JobKind::Delete => format!("delete {name}"),
-        JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } => {
+        TaskKind::Create { .. } => format!("create {name}"),
+        TaskKind::Clone { .. } => format!("make the clone {name}"),
+        TaskKind::Restore { .. } => format!("restore {name}"),
+        TaskKind::Delete => format!("delete {name}"),
+        TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } => {
             format!("replicate {name} to {}", named(site))
         }
-        JobKind::Import => format!("import {name}"),
-        JobKind::AdoptPool(path) => format!("adopt {} as the pool {name} on {}", named(path), host(at.host)),
-        JobKind::Tidy(dataset) => format!("tidy the repository of {}", named(dataset)),
-        JobKind::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
-        JobKind::Move { to } => format!("move {name} to {}", host(to.host)),
-        JobKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
-        JobKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
-        JobKind::RestoreTest { .. } => format!("run a restore test of {name}"),
-        JobKind::AddImage { name, .. } => format!("add the image {}", named(name)),
-        JobKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
-        JobKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
-        JobKind::Restart => format!("restart {name}"),
-        JobKind::Update { .. } => format!("update {name}"),
-        JobKind::Stop { .. } => format!("stop {name}"),
+        TaskKind::Import => format!("import {name}"),
+        TaskKind::AdoptPool(path) => format!("adopt {} as the pool {name} on {}", named(path), host(at.host)),
+        TaskKind::Tidy(dataset) => format!("tidy the repository of {}", named(dataset)),
+        TaskKind::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
+        TaskKind::Move { to } => format!("move {name} to {}", host(to.host)),
+        TaskKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
+        TaskKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
+        TaskKind::RestoreTest { .. } => format!("run a restore test of {name}"),
+        TaskKind::AddImage { name, .. } => format!("add the image {}", named(name)),
+        TaskKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
+        TaskKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
+        TaskKind::Restart => format!("restart {name}"),
+        TaskKind::Update { .. } => format!("update {name}"),
+        TaskKind::Stop { .. } => format!("stop {name}"),
     };
-    did(by, &format!("started {} to {what}", task_phrase(*job).to_lowercase()))
+    did(by, &format!("started {} to {what}", task_phrase(*task).to_lowercase()))
 }
 
 fn describe_run(RunClaimed { schedule, skip, servers, .. }: &RunClaimed) -> String {

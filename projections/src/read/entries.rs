@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Kind};
-use log_format::ids::{CommandId, HostId, JobId, ServerId};
+use log_format::ids::{CommandId, HostId, TaskId, ServerId};
 
 use crate::decide::{plain_email, short_name};
 use crate::subjects::WantedSubject;
@@ -22,7 +22,7 @@ impl WantedSubject {
             Some(("customer", name)) => Some(Self::Customer(short_name(name))),
             Some(("host", id)) => id.parse().ok().map(HostId::new).map(Self::Host),
             Some(("user", email)) => Some(Self::UserNamed(plain_email(email))),
-            Some(("task", id)) => JobId::parse(id).map(Self::Task),
+            Some(("task", id)) => TaskId::parse(id).map(Self::Task),
             Some(("address", text)) => address(text).map(Self::Address),
             Some(_) | None => address(text).map(Self::Address),
         }

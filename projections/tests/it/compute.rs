@@ -20,7 +20,7 @@ mod faults;
 mod following;
 mod idle;
 mod images;
-mod jobs;
+mod tasks;
 mod lapses;
 mod live;
 mod moves;
@@ -111,8 +111,8 @@ impl Cluster {
     }
 
     /// The newest job.
-    fn job(&self) -> Job {
-        self.state().jobs().next().unwrap().clone()
+    fn task(&self) -> Task {
+        self.state().tasks().next().unwrap().clone()
     }
 
     fn order(&mut self, body: CommandBody) {
@@ -161,25 +161,25 @@ impl Cluster {
 
     /// Reports on the step that the newest job is at.
     fn answer(&mut self, result: Result<Output, Problem>) -> Vec<Event> {
-        self.answer_for(self.job().id, result)
+        self.answer_for(self.task().id, result)
     }
 
-    fn answer_for(&mut self, job: JobId, result: Result<Output, Problem>) -> Vec<Event> {
-        let job = self.state().job(job).unwrap().clone();
+    fn answer_for(&mut self, task: TaskId, result: Result<Output, Problem>) -> Vec<Event> {
+        let task = self.state().task(task).unwrap().clone();
         self.report(
-            job.host(),
-            Report::Step { job: job.id, step: job.step().unwrap(), failures: job.failures, result },
+            task.host(),
+            Report::Step { task: task.id, step: task.step().unwrap(), failures: task.failures, result },
         )
     }
 
     /// Does the steps of the newest job before this one; `None`: all.
     fn work_until(&mut self, last: Option<Step>) {
-        self.work_on(self.job().id, last);
+        self.work_on(self.task().id, last);
     }
 
     #[track_caller]
-    fn work_on(&mut self, job: JobId, last: Option<Step>) {
-        while let Some(step) = self.state().job(job).unwrap().step().filter(|step| Some(*step) != last) {
+    fn work_on(&mut self, task: TaskId, last: Option<Step>) {
+        while let Some(step) = self.state().task(task).unwrap().step().filter(|step| Some(*step) != last) {
             let sends = matches!(
                 step,
                 Step::Send
@@ -189,14 +189,14 @@ impl Cluster {
                     | Step::Fetch
                     | Step::LastFetch
             );
-            assert_ne!(self.answer_for(job, Ok(if sends { sent(FAST) } else { Output::Done })), []);
+            assert_ne!(self.answer_for(task, Ok(if sends { sent(FAST) } else { Output::Done })), []);
         }
     }
 
     /// Lets the leader start all that is due, and returns the open jobs, the oldest first.
-    fn start_due(&mut self) -> Vec<Job> {
+    fn start_due(&mut self) -> Vec<Task> {
         while !self.due().is_empty() {}
-        self.state().open_jobs().cloned().collect()
+        self.state().open_tasks().cloned().collect()
     }
 
     /// Lets a host remove all that jobs have left on it.
@@ -242,7 +242,7 @@ impl Cluster {
         self.lose(self.server("pbx").place.host);
         assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
         self.work_until(Some(Step::Stop));
-        self.report(THREE, Report::Lapsed(self.job().id));
+        self.report(THREE, Report::Lapsed(self.task().id));
         self.work_until(None);
     }
 
@@ -258,7 +258,7 @@ impl Cluster {
 
     fn create(&mut self, new: NewServer) -> ServerId {
         self.complete(create(new));
-        self.job().server().unwrap()
+        self.task().server().unwrap()
     }
 
     /// Runs a schedule now, to its end.
@@ -300,7 +300,7 @@ impl Cluster {
 
     /// Why the newest job failed.
     fn why_failed(&self) -> String {
-        let Some((_, JobOutcome::Failed(problem))) = self.job().end else { panic!("{:?}", self.job()) };
+        let Some((_, TaskOutcome::Failed(problem))) = self.task().end else { panic!("{:?}", self.task()) };
         problem.detail
     }
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, RecoveryPoint, PoolRef,
+    ComputeEvent, Event, TaskKind as Kind, TaskOutcome, Leftover, LeftoverKind, Output, RecoveryPoint, PoolRef,
     SnapshotPurpose, Step,
 };
-use log_format::ids::{HostId, JobId, LogIndex, ServerId};
+use log_format::ids::{HostId, TaskId, LogIndex, ServerId};
 use log_format::time::Timestamp;
-use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Job, Model, Server, ServerPhase};
+use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Task, Model, Server, ServerPhase};
 
 use super::Work;
 use super::engine::{Ceph, Engine, Key, SHARED, Store};
@@ -41,7 +41,7 @@ pub(super) struct Checks {
     slots: BTreeSet<(String, Timestamp)>,
     /// The time from which each schedule was last told to go on.
     resets: BTreeMap<String, Timestamp>,
-    ended: BTreeSet<JobId>,
+    ended: BTreeSet<TaskId>,
     /// The volumes of moves that have turned back, each with the writes that its snapshot must have.
     to_keep: BTreeMap<Leftover, u64>,
 }
@@ -93,15 +93,15 @@ impl Checks {
                 self.check_switch(moved.subject.id, machines)?;
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
                 self.check_kept(&removed.leftover, machines)?;
-            } else if let ComputeEvent::JobStarted(started) = event {
+            } else if let ComputeEvent::TaskStarted(started) = event {
                 let forced = started
                     .subject
                     .as_ref()
                     .filter(|_| matches!(started.work, Kind::Takeover { is_forced: true, .. }));
                 self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
-            } else if let ComputeEvent::JobEnded(ended) = event {
-                holds(self.ended.insert(ended.job), || format!("a job ends twice: {ended:?}"))?;
-                self.check_end(ended.job, &ended.ending, machines)?;
+            } else if let ComputeEvent::TaskEnded(ended) = event {
+                holds(self.ended.insert(ended.task), || format!("a job ends twice: {ended:?}"))?;
+                self.check_end(ended.task, &ended.ending, machines)?;
             }
         }
         if events.is_empty() {
@@ -109,7 +109,7 @@ impl Checks {
         }
         let state = self.model.compute();
         self.forced.retain(|(server, host)| {
-            state.open_jobs().any(|job| job.server() == Some(*server) && job.changes_host())
+            state.open_tasks().any(|task| task.server() == Some(*server) && task.changes_host())
                 || state.leftovers().any(|(left, _)| (left.server, left.place.host) == (*server, *host))
         });
         check_pruned(&before, state, &events)?;
@@ -120,14 +120,14 @@ impl Checks {
     /// Checks that a job which ends has its full effect if it completed, and none otherwise.
     fn check_end(
         &mut self,
-        id: JobId,
-        outcome: &JobOutcome,
+        id: TaskId,
+        outcome: &TaskOutcome,
         machines: Machines<'_>,
     ) -> Result<(), Violation> {
-        let (state, is_done) = (self.model.compute(), *outcome == JobOutcome::Completed);
-        let Some(job) = state.job(id) else { return holds(false, || format!("{id} ends and never began")) };
-        let server = job.server().and_then(|id| state.server(id));
-        let has_effect = match &job.work {
+        let (state, is_done) = (self.model.compute(), *outcome == TaskOutcome::Completed);
+        let Some(task) = state.task(id) else { return holds(false, || format!("{id} ends and never began")) };
+        let server = task.server().and_then(|id| state.server(id));
+        let has_effect = match &task.work {
             Kind::MakePool { .. }
             | Kind::ChangePool(_)
             | Kind::AdoptPool(_)
@@ -137,27 +137,27 @@ impl Checks {
             | Kind::Stop { .. }
             | Kind::Update { .. }
             | Kind::Restart => is_done,
-            Kind::Snapshot { label } => job.server().and_then(|server| state.labelled(server, label)).is_some(),
-            Kind::Rollback { .. } if is_interrupted(job) => {
+            Kind::Snapshot { label } => task.server().and_then(|server| state.labelled(server, label)).is_some(),
+            Kind::Rollback { .. } if is_interrupted(task) => {
                 self.work.exempted.interrupted_rollback = 1;
                 is_done
             }
             Kind::Rollback { .. } => {
-                let volume = job.server().and_then(|server| machines.store(&job.at)?.volume(server, &job.at.pool));
-                job.cause.is_none() && volume.is_some_and(|volume| volume.epoch == job.epoch)
+                let volume = task.server().and_then(|server| machines.store(&task.at)?.volume(server, &task.at.pool));
+                task.cause.is_none() && volume.is_some_and(|volume| volume.epoch == task.epoch)
             }
             Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => server.is_some(),
             Kind::Delete => server.is_none(),
-            Kind::Copy { to, .. } => job.server().and_then(|server| state.point(server, job.point(), to)).is_some(),
+            Kind::Copy { to, .. } => task.server().and_then(|server| state.point(server, task.point(), to)).is_some(),
             Kind::Move { to } | Kind::Takeover { to, .. } => server.is_some_and(|server| server.place == *to),
         };
-        holds(has_effect == is_done, || format!("neither done nor undone: {job:?}"))?;
+        holds(has_effect == is_done, || format!("neither done nor undone: {task:?}"))?;
         self.work.done += u64::from(is_done);
         self.work.undone += u64::from(!is_done);
-        self.work.takeovers += u64::from(is_done && matches!(job.work, Kind::Takeover { .. }));
-        self.work.lapses += u64::from(is_done && job.done.iter().any(|done| done.output == Output::Lapsed));
-        self.work.failovers += u64::from(is_done && job.is_failover());
-        self.work.moves += u64::from(is_done && matches!(job.work, Kind::Move { .. }));
+        self.work.takeovers += u64::from(is_done && matches!(task.work, Kind::Takeover { .. }));
+        self.work.lapses += u64::from(is_done && task.done.iter().any(|done| done.output == Output::Lapsed));
+        self.work.failovers += u64::from(is_done && task.is_failover());
+        self.work.moves += u64::from(is_done && matches!(task.work, Kind::Move { .. }));
         Ok(())
     }
 
@@ -165,8 +165,8 @@ impl Checks {
     /// has every write and the former one does not run it.
     fn check_switch(&mut self, id: ServerId, machines: Machines<'_>) -> Result<(), Violation> {
         let state = self.model.compute();
-        let job = state.jobs().find(|job| job.server() == Some(id) && job.changes_host());
-        let (Some(Job { work: Kind::Move { to }, at, .. }), Some(server)) = (job, state.server(id)) else {
+        let task = state.tasks().find(|task| task.server() == Some(id) && task.changes_host());
+        let (Some(Task { work: Kind::Move { to }, at, .. }), Some(server)) = (task, state.server(id)) else {
             return Ok(());
         };
         let former = if server.place == *to { at } else { to };
@@ -178,10 +178,10 @@ impl Checks {
         let left = state.leftovers().map(|(left, _)| left).find(|left| {
             left.server == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
         });
-        let is_kept = left.is_some() && job.is_some_and(|job| job.cause.is_some());
+        let is_kept = left.is_some() && task.is_some_and(|task| task.cause.is_some());
         self.to_keep.extend(left.cloned().zip(made).filter(|_| is_kept));
         // A machine that has moved live writes at its target before the log knows.
-        let has_gone_on = job.is_some_and(Job::is_live) && made < brought;
+        let has_gone_on = task.is_some_and(Task::is_live) && made < brought;
         holds((made == brought || has_gone_on || is_kept) && !runs_on, || {
             format!("a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}")
         })
@@ -225,8 +225,8 @@ impl Checks {
     /// The first thing that is unfinished, or that differs between the log and the engines.
     pub(super) fn pending_work(&self, machines: Machines<'_>, now: Duration) -> Option<String> {
         let state = self.model.compute();
-        if let Some(job) = state.open_jobs().next() {
-            return Some(format!("the job {} ({}) stays at {:?}", job.id, job.work.name(), job.step()));
+        if let Some(task) = state.open_tasks().next() {
+            return Some(format!("the job {} ({}) stays at {:?}", task.id, task.work.name(), task.step()));
         }
         let left = state.leftovers().next().map(|(left, _)| format!("{left:?} stays"));
         let open = || state.plans().find_map(|plan| plan.open_run()).map(|run| format!("{run:?} stays open"));
@@ -257,16 +257,16 @@ impl Checks {
 
 /// Whether a job is a rollback that has ended in the middle of its replacement: a takeover has
 /// cancelled it, or the volume could not be made again. A person then has to roll back once more.
-fn is_interrupted(job: &Job) -> bool {
-    let is_open = |step: &Step| job.result_of(*step).is_none();
-    let next = job.steps().iter().copied().find(is_open);
-    job.end.is_some() && matches!(next, Some(Step::ReplaceVolume | Step::RecoverVolume))
+fn is_interrupted(task: &Task) -> bool {
+    let is_open = |step: &Step| task.result_of(*step).is_none();
+    let next = task.steps().iter().copied().find(is_open);
+    task.end.is_some() && matches!(next, Some(Step::ReplaceVolume | Step::RecoverVolume))
 }
 
 /// Whether a server may lack its volume because of a rollback.
 fn awaits_rollback(state: &Compute, server: &Server) -> bool {
-    let mut own = state.jobs().filter(|job| job.server() == Some(server.id) && job.at == server.place);
-    own.any(|job| job.is_replacing_volume() || is_interrupted(job))
+    let mut own = state.tasks().filter(|task| task.server() == Some(server.id) && task.at == server.place);
+    own.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
 
 fn is_as_wanted(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {
@@ -362,10 +362,10 @@ fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> 
     }
     for server in state.servers() {
         let exemptions =
-            |job: &Job| job.server() == Some(server.id) && (job.creates_server() || job.work == Kind::Delete);
+            |task: &Task| task.server() == Some(server.id) && (task.creates_server() || task.work == Kind::Delete);
         let is_there =
             machines.store(&server.place).and_then(|store| store.volume(server.id, &server.place.pool)).is_some();
-        holds(is_there || state.open_jobs().any(exemptions) || awaits_rollback(state, server), || {
+        holds(is_there || state.open_tasks().any(exemptions) || awaits_rollback(state, server), || {
             format!("no volume: {server:?}")
         })?;
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
 use log_format::event::{CommandRun, Limiter, Output, Problem, ProblemCode, Rate, ServiceBeforeUpdate, Step, Transfer};
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::ids::{HostId, TaskId, ServerId};
 use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
@@ -65,8 +65,8 @@ impl Site {
     pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
         // A live move needs the host process, except for its last message.
         let needs_process = matches!(flight.planned.action, Action::Migrate(_)) && !flight.has_begun;
-        if let Action::Remote(job) = flight.planned.action {
-            self.outside.steps.remove(&(host, job));
+        if let Action::Remote(task) = flight.planned.action {
+            self.outside.steps.remove(&(host, task));
             return;
         }
         let is_in_process = matches!(
@@ -135,8 +135,8 @@ impl Site {
                     }
                 }
             }
-            Action::RunCommand(job) | Action::AwaitService(job) => {
-                self.update(host, *job, flight, context).map(|result| planned.report_step(result))
+            Action::RunCommand(task) | Action::AwaitService(task) => {
+                self.update(host, *task, flight, context).map(|result| planned.report_step(result))
             }
             Action::CheckService(_) => flight.has_begun.then(|| planned.report_step(Ok(Output::TestBooted(true)))),
             Action::CheckHardware(_) | Action::AwaitArrival(_) => {
@@ -145,11 +145,11 @@ impl Site {
             Action::Migrate(machine) => {
                 self.migrate(host, machine, flight, context).map(|answer| planned.report(answer))
             }
-            Action::Remote(job) => {
-                let Some(result) = self.outside.steps.entry((host, *job)).or_default().take() else {
+            Action::Remote(task) => {
+                let Some(result) = self.outside.steps.entry((host, *task)).or_default().take() else {
                     return FlightStatus::Pending;
                 };
-                self.outside.steps.remove(&(host, *job));
+                self.outside.steps.remove(&(host, *task));
                 Some(planned.report_step(result))
             }
             Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
@@ -166,17 +166,17 @@ impl Site {
     fn update(
         &mut self,
         host: HostId,
-        id: JobId,
+        id: TaskId,
         flight: &Flight,
         context: &StepContext<'_>,
     ) -> Option<Result<Output, Problem>> {
         let state = context.states.get(&host)?;
-        let (job, failed) = (state.job(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
-        let program = state.update_of(job)?.program.as_str();
+        let (task, failed) = (state.task(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
+        let program = state.update_of(task)?.program.as_str();
         let runs = self
             .engines
             .get(&host)
-            .is_some_and(|engine| job.server().is_some_and(|server| engine.guests.contains_key(&server)));
+            .is_some_and(|engine| task.server().is_some_and(|server| engine.guests.contains_key(&server)));
         let is_command = matches!(flight.planned.action, Action::RunCommand(_));
         if !runs || (is_command && !flight.has_begun && self.commands.insert(id, host).is_some()) {
             return failed;
@@ -303,7 +303,7 @@ impl Site {
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
-        Some(expected_transfer(state, host, (sent.job, sent.fence.server)).is_some_and(|wanted| wanted == *sent))
+        Some(expected_transfer(state, host, (sent.task, sent.fence.server)).is_some_and(|wanted| wanted == *sent))
     }
 
     fn snapshot(

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, PoolRef, SnapshotPurpose,
+    BackupExclusion, Destination, EngineKind, FailoverMode, TaskOutcome, Output, PoolRef, SnapshotPurpose,
     Source, Step,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
-use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewServer, NicRequest};
+use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
+use projections::decide::{ComputeCommand, IdleWork, Task, NewClone, NewServer, NicRequest};
 use projections::plan::servers::ActionKey;
 
 use super::engine::{POOL, SHARED};
@@ -126,11 +126,11 @@ fn run<'a>(
     for (kind, ready, prefix) in kinds {
         let mut plain = ready.clone();
         let id = begin(&mut plain, kind)?;
-        let steps = job(&plain, id)?.steps().to_vec();
+        let steps = task(&plain, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
             let Some(doer) = reach(&mut plain, id, (step, moment))? else { continue };
-            for interference in interferences(job(&plain, id)?, doer) {
+            for interference in interferences(task(&plain, id)?, doer) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
                     continue;
@@ -146,8 +146,8 @@ fn run<'a>(
             }
         }
         plain.settle()?;
-        let end = &job(&plain, id)?.end;
-        let is_done = matches!(end, Some((_, JobOutcome::Completed)));
+        let end = &task(&plain, id)?.end;
+        let is_done = matches!(end, Some((_, TaskOutcome::Completed)));
         ensure(is_done, Checker::Servers, || {
             format!("{prefix}{kind:?} ends with {end:?} without any fault")
         })?;
@@ -193,8 +193,8 @@ pub(super) fn absent(what: &str) -> Violation {
     Violation::new(Checker::Servers, format!("{what} is not there"))
 }
 
-fn job(plain: &PlainCluster, id: JobId) -> Result<&Job, Violation> {
-    plain.state().job(id).ok_or_else(|| absent("the job"))
+fn task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
+    plain.state().task(id).ok_or_else(|| absent("the job"))
 }
 
 pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -> Option<T>) -> Result<T, Violation> {
@@ -208,7 +208,7 @@ pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -
     Err(absent("a moment of the matrix"))
 }
 
-fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
+fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
     let server = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
     let backup = plain.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| absent("the backup"))?.id;
@@ -243,7 +243,7 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
         Kind::LiveMoveBack => ComputeCommand::MoveLive(moved_machine(plain)?, HOME),
         Kind::Failback => {
             submit(plain, takeover(false))?;
-            until(plain, |plain| plain.state().open_jobs().next().is_none().then_some(()))?;
+            until(plain, |plain| plain.state().open_tasks().next().is_none().then_some(()))?;
             ComputeCommand::Move(server, None)
         }
         Kind::Takeover => takeover(false),
@@ -273,7 +273,7 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
         Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, server)?),
     };
     submit(plain, command)?;
-    until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
+    until(plain, |plain| plain.state().open_tasks().next().map(|task| task.id))
 }
 
 fn is_in_shared_pool(plain: &PlainCluster) -> bool {
@@ -326,32 +326,32 @@ fn replica_without_base(plain: &mut PlainCluster, server: ServerId) -> Result<Re
 
 /// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
-fn reach(plain: &mut PlainCluster, id: JobId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
+fn reach(plain: &mut PlainCluster, id: TaskId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
         let doer = plain.site.shells.iter().find(|(_, shell)| shell.moment(&name) == Some(moment));
-        let has_lapsed = plain.state().job(id)?.output_of(step) == Some(&Output::Lapsed);
-        let is_left_out = !plain.state().job(id)?.steps().contains(&step);
+        let has_lapsed = plain.state().task(id)?.output_of(step) == Some(&Output::Lapsed);
+        let is_left_out = !plain.state().task(id)?.steps().contains(&step);
         (doer.is_some() || has_lapsed || is_left_out).then(|| doer.map(|(host, _)| *host))
     })
 }
 
-fn interferences(job: &Job, doer: HostId) -> Vec<Interference> {
+fn interferences(task: &Task, doer: HostId) -> Vec<Interference> {
     let other =
-        [job.at.host].into_iter().chain(job.work.target().map(|to| to.host)).find(|host| *host != doer);
+        [task.at.host].into_iter().chain(task.work.target().map(|to| to.host)).find(|host| *host != doer);
     let disruptions =
         |host| DISRUPTIONS.into_iter().flat_map(move |disruption| ABSENCES.map(|time| Interference::Disruption(host, disruption, time)));
     [doer].into_iter().chain(other).flat_map(disruptions).chain([Interference::Cancel]).collect()
 }
 
-fn suffer(plain: &mut PlainCluster, id: JobId, interference: Interference) -> Result<Work, Violation> {
+fn suffer(plain: &mut PlainCluster, id: TaskId, interference: Interference) -> Result<Work, Violation> {
     match interference {
         // Some jobs cannot be undone.
         Interference::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
         Interference::Disruption(host, disruption, absence) => plain.inject(host, disruption, absence),
     }
     plain.settle()?;
-    let is_done = matches!(job(plain, id)?.end, Some((_, JobOutcome::Completed)));
+    let is_done = matches!(task(plain, id)?.end, Some((_, TaskOutcome::Completed)));
     let kills = matches!(interference, Interference::Disruption(_, Disruption::PowerCut | Disruption::Process | Disruption::Service, _)).into();
     Ok(Work {
         done: is_done.into(),

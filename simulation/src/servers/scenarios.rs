@@ -381,7 +381,7 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
         plain.site.shells.get(&HOME).is_some_and(|shell| shell.moment(&start) == Some(Moment::Middle))
     })?;
     fixture.delay_start(Duration::MAX)?;
-    fixture.until(|plain| plain.state().open_jobs().any(|job| job.result_of(Step::Stop).is_some()))?;
+    fixture.until(|plain| plain.state().open_tasks().any(|task| task.result_of(Step::Stop).is_some()))?;
     fixture.delay_start(fixture.plain.now)?;
     fixture.expect_after(1, None)?;
     fixture.expect_after(30, Some(VAULT))
@@ -411,7 +411,7 @@ fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
     fixture.ask(ComputeCommand::WhenIdle(fixture.pbx, IdleWork::Stop(None), 60))?;
     fixture.expect_after(55, Some(VAULT))?;
     fixture.expect_after(15, None)?;
-    let output = fixture.plain.state().jobs().next().and_then(|job| job.output_of(Step::AwaitIdle));
+    let output = fixture.plain.state().tasks().next().and_then(|task| task.output_of(Step::AwaitIdle));
     expect(output == Some(&Output::Overdue), "the task says that its deadline came")
 }
 
@@ -430,7 +430,7 @@ fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked 
     let mut most = 0;
     for _ in 0..60 {
         fixture.plain.step()?;
-        most = most.max(fixture.plain.state().open_jobs().count());
+        most = most.max(fixture.plain.state().open_tasks().count());
     }
     expect(most == 3, &format!("two full copies run beside the one of changes, not {most} in all"))
 }
@@ -458,7 +458,7 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut F
             fixture.expect_to_stay(80)?;
         }
     }
-    expect(fixture.plain.state().jobs().all(|job| !job.is_failover()), "no failover has begun")
+    expect(fixture.plain.state().tasks().all(|task| !task.is_failover()), "no failover has begun")
 }
 
 fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(fixture: &mut Fixture) -> Checked {
@@ -486,7 +486,7 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     fixture.choose(FailoverMode::Automatic, None)?;
     let (pbx, before) = (fixture.pbx, fixture.server()?.condition.clone());
     let has_begun =
-        |plain: &PlainCluster| plain.state().open_jobs().any(|job| job.server() == Some(pbx) && job.is_failover());
+        |plain: &PlainCluster| plain.state().open_tasks().any(|task| task.server() == Some(pbx) && task.is_failover());
     for _ in 0..30 {
         if !has_begun(&fixture.plain) {
             fixture.inject(HOME, Disruption::Service, 2);

@@ -190,7 +190,7 @@ impl Site {
             );
         }
         shell.finished.retain(|name| {
-            matches!(name, ActionKey::Step(job, step, _) if at.compute.job(*job).is_some_and(|job| job.step() == Some(*step)))
+            matches!(name, ActionKey::Step(task, step, _) if at.compute.task(*task).is_some_and(|task| task.step() == Some(*step)))
         });
         shell.flights.retain(|name, flight| {
             let FlightStatus::Finished(report) = self.advance(*host, flight, context) else { return true };

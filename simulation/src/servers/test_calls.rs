@@ -1,31 +1,31 @@
 //! The test calls of updates. The id of the job says which of them work.
 
 use log_format::event::{Step, TestCall, TestCallFault, TestCallOccasion};
-use log_format::ids::JobId;
+use log_format::ids::TaskId;
 use projections::decide::{Compute, Report};
 
 /// Every second server fails its call before the command.
-pub(super) const fn works_before(job: JobId) -> bool {
-    let [first, ..] = job.get();
+pub(super) const fn works_before(task: TaskId) -> bool {
+    let [first, ..] = task.get();
     first.is_multiple_of(2)
 }
 
 /// Every third fails it afterwards.
-const fn works_after(job: JobId) -> bool {
-    let [_, second, ..] = job.get();
+const fn works_after(task: TaskId) -> bool {
+    let [_, second, ..] = task.get();
     !second.is_multiple_of(3)
 }
 
 /// The call that a host reports before the end of this step.
 pub(super) fn before_step(compute: &Compute, ended: &Report) -> Option<Report> {
-    let Report::Step { job, step, result: Ok(_), .. } = *ended else { return None };
+    let Report::Step { task, step, result: Ok(_), .. } = *ended else { return None };
     let (occasion, works) = if step == Step::AwaitIdleAgain {
-        (TestCallOccasion::BeforeUpdate, works_before(job))
+        (TestCallOccasion::BeforeUpdate, works_before(task))
     } else if step == Step::AwaitService {
-        (TestCallOccasion::Update, works_after(job))
+        (TestCallOccasion::Update, works_after(task))
     } else {
         return None;
     };
     let call = TestCall { fault: (!works).then_some(TestCallFault::NoAudio), ..TestCall::default() };
-    Some(Report::TestCall { server: compute.job(job)?.server()?, occasion, job: Some(job), call })
+    Some(Report::TestCall { server: compute.task(task)?.server()?, occasion, task: Some(task), call })
 }

@@ -197,7 +197,7 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
             name: Some(name(prng)),
             nic: Some(nic(prng)),
         },
-        13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
+        13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_tasks().collect::<Vec<_>>())?.id),
         15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
         16..=17 if state.is_draining(host) => ComputeCommand::Undrain(host, 20),
         16 => ComputeCommand::Drain(host, 20),

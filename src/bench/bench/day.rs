@@ -251,14 +251,14 @@ impl Cluster {
 
     fn do_tasks(&mut self) -> anyhow::Result<()> {
         let next =
-            |state: &Compute| state.open_jobs().find_map(|job| Some((job.id, job.host(), job.step()?)));
-        while let Some((job, host, step)) = next(self.state()) {
+            |state: &Compute| state.open_tasks().find_map(|task| Some((task.id, task.host(), task.step()?)));
+        while let Some((task, host, step)) = next(self.state()) {
             let (bytes, millis) = (self.number().into(), u64::from(self.number() % 2_000));
             let rate = Rate { bytes, millis, busy_millis: millis, limiter: Limiter::TooLittleData };
             let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate });
             let result = Ok(if step == Step::Send { sent } else { Output::Done });
             anyhow::ensure!(
-                self.report(host, Report::Step { job, step, failures: 0, result })?,
+                self.report(host, Report::Step { task, step, failures: 0, result })?,
                 "a task stays at {step:?}"
             );
         }

@@ -52,7 +52,7 @@ enum Victim {
 }
 
 #[test]
-fn a_job_whose_host_is_killed_ends_done_or_undone() {
+fn a_task_whose_host_is_killed_ends_done_or_undone() {
     let Some(mut lab) = Lab::start("killed_jobs") else { return };
     // `make kills` runs all.
     let rounds =
@@ -60,16 +60,16 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
     lab.run("server add pbx1 --grace 5");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.run("server copy pbx1");
-    for (job, step, victim) in KILLS.into_iter().cycle().take(rounds) {
+    for (task_name, step, victim) in KILLS.into_iter().cycle().take(rounds) {
         let owner = READY.into_iter().find(|place| lab.server("pbx1")["host"]["name"] == place.name()).unwrap();
         let other = if owner == Host1 { Host2 } else { Host1 };
-        let line = prepare(&lab, job, owner, other);
+        let line = prepare(&lab, task_name, owner, other);
         lab.settle();
         let known = Vec::from_iter(tasks(&lab).iter().map(|task| task["id"].clone()));
         lab.run_at(Host3, &format!("{line} --no-wait"));
         // The defaults copy a server that is new or has moved, with a task of their own.
         let is_it = |task: &Value| {
-            !known.contains(&task["id"]) && (task["kind"] == "replicate") == job.starts_with("server copy")
+            !known.contains(&task["id"]) && (task["kind"] == "replicate") == task_name.starts_with("server copy")
         };
         let task = |lab: &Lab| tasks(lab).into_iter().find(is_it);
         let done = watch(&lab, is_it, step);
@@ -79,7 +79,7 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
         wait_until("the job ends", || {
             // A server that switches leaves its owner first, so that host is looked at last.
             let running = [other, owner].map(|place| lab.containers(place));
-            assert!(job.contains("new") || running != [1, 1], "pbx1 runs twice");
+            assert!(task_name.contains("new") || running != [1, 1], "pbx1 runs twice");
             task(&lab).is_some_and(|task| task["state"] != "running")
         });
         println!("{line}: {victim} killed after {done} steps: {}", task(&lab).unwrap()["state"]);
@@ -176,19 +176,19 @@ fn tasks(lab: &Lab) -> Vec<Value> {
 }
 
 /// Makes what a job needs, and returns its command.
-fn prepare(lab: &Lab, job: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
+fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
     if servers(lab).iter().any(|server| server["name"] == "new") {
         lab.run("server remove new --purge");
     }
-    if job.starts_with("server remove") {
+    if task.starts_with("server remove") {
         lab.run(&format!("server add new --host {owner}"));
     }
     let mut point = String::new();
-    if ["takeover", "drill", "restore"].iter().any(|word| job.contains(word)) {
+    if ["takeover", "drill", "restore"].iter().any(|word| task.contains(word)) {
         lab.run("server copy pbx1");
         point = newest_point(lab, "replica");
     }
-    job.replace("OWNER", owner.name()).replace("OTHER", other.name()).replace("POINT", &point)
+    task.replace("OWNER", owner.name()).replace("OTHER", other.name()).replace("POINT", &point)
 }
 
 /// Waits until a job has done so many steps, and returns how many it has.

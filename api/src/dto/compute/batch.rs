@@ -22,7 +22,7 @@ fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
 fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> BatchRow {
     let mut row = BatchRow { server: ServerName::new(subject.id, &subject.name), state, ..BatchRow::default() };
     let Some(item) = batch.items.get(&subject.id) else { return row };
-    row.task = item.job.map(|job| job.to_string());
+    row.task = item.task.map(|task| task.to_string());
     if let BatchItemState::Refused(code, detail) = &item.state {
         let detail = escape_for_display(detail);
         row.refusal = Some(BatchRefusal { code: code.clone(), brief: without_shell_advice(&detail), detail });
@@ -34,17 +34,17 @@ fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> Ba
 
 impl ComputeView<'_> {
     fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
-        let job = self.compute.update_in(batch, subject.id)?;
-        let at_work = batch.items.get(&subject.id)?.job.and_then(|id| self.compute.job(id));
-        let at_work = at_work.filter(|job| job.end.is_none());
-        let (run, is_kept) = (job.command_run(), self.compute.snapshot_before(job).is_some());
+        let task = self.compute.update_in(batch, subject.id)?;
+        let at_work = batch.items.get(&subject.id)?.task.and_then(|id| self.compute.task(id));
+        let at_work = at_work.filter(|task| task.end.is_none());
+        let (run, is_kept) = (task.command_run(), self.compute.snapshot_before(task).is_some());
         Some(BatchRowUpdate {
-            changed_nothing: job.has_changed_nothing(),
-            task_kind: at_work.map(|job| job.work.name().into()),
-            step: at_work.and_then(decide::Job::step).map(|step| step.name().into()),
+            changed_nothing: task.has_changed_nothing(),
+            task_kind: at_work.map(|task| task.work.name().into()),
+            step: at_work.and_then(decide::Task::step).map(|step| step.name().into()),
             exit_code: run.and_then(|run| run.exit_code),
             has_output: is_kept && run.is_some_and(|run| run.output.is_some()),
-            snapshot: job.label().filter(|_| is_kept).map(str::to_owned),
+            snapshot: task.label().filter(|_| is_kept).map(str::to_owned),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use api_types::Time;
 use api_types::compute::{DeletedServer, RemovedCustomer};
-use projections::decide::{Job, KeptCustomer, KeptServer};
+use projections::decide::{Task, KeptCustomer, KeptServer};
 
 use super::ComputeView;
 
@@ -32,8 +32,8 @@ impl ComputeView<'_> {
         }
     }
 
-    pub(super) fn kept_until(self, job: &Job) -> Option<Time> {
-        let kept = self.compute.kept_server(job.server().filter(|_| job.keeps_deleted())?)?;
+    pub(super) fn kept_until(self, task: &Task) -> Option<Time> {
+        let kept = self.compute.kept_server(task.server().filter(|_| task.keeps_deleted())?)?;
         Some(kept.until.into())
     }
 }

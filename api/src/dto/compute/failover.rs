@@ -3,9 +3,9 @@
 
 use api_types::Time;
 use api_types::compute::{FailoverState, TaskWait, ServerFailover, WaitCode, format_seconds};
-use log_format::event::{JobKind, Step};
+use log_format::event::{TaskKind, Step};
 use log_format::time::Timestamp;
-use projections::decide::{Job, OutageReason, Server};
+use projections::decide::{Task, OutageReason, Server};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
 
@@ -68,11 +68,11 @@ impl ComputeView<'_> {
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
-    pub(super) fn lease_wait(self, job: &Job) -> Option<(TaskWait, String)> {
-        let (server, host) = (self.compute.server(job.server()?)?, job.at.host);
-        let is_waiting = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
+    pub(super) fn lease_wait(self, task: &Task) -> Option<(TaskWait, String)> {
+        let (server, host) = (self.compute.server(task.server()?)?, task.at.host);
+        let is_waiting = matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
             && self.compute.has_lease(server)
-            && (self.compute.may_lapse(job) || job.is_before(Step::Stop));
+            && (self.compute.may_lapse(task) || task.is_before(Step::Stop));
         let (name, end) = (self.host_name(host), self.compute.lease_end(server));
         let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
         let code = match self.long_lease_until(host).filter(|_| !is_claimed) {
@@ -86,15 +86,15 @@ impl ComputeView<'_> {
             let (wait, cause) = wait_for_host(code, name);
             let claims =
                 "the takeover claims the server on the phones' network, and waits until it is silent there";
-            return (!job.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
+            return (!task.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
         }
         let until = end.filter(|end| self.now < *end);
         let latest = match until {
             Some(end) => end,
-            None if end.is_some() && job.is_before(Step::Stop) => return None,
+            None if end.is_some() && task.is_before(Step::Stop) => return None,
             // A new leader counts from its election, and the target from the start of this step.
             None => {
-                let began = job.done.last().map_or(job.started_at, |done| done.at);
+                let began = task.done.last().map_or(task.started_at, |done| done.at);
                 began.after(takeover_wait(self.compute, server))
             }
         };

@@ -55,26 +55,26 @@ impl<'a> ComputeView<'a> {
     }
 
     fn drained_server(self, host: HostId, server: &Server, state: DrainState<'a>) -> DrainedServer {
-        let (word, job) = match state {
+        let (word, task) = match state {
             DrainState::Queued => (MoveState::Queued, None),
             DrainState::NoRoom => (MoveState::NoRoom, None),
-            DrainState::Moving(job) if job.awaits_idle() => (MoveState::WaitingForCalls, Some(job)),
-            DrainState::Moving(job) => (MoveState::Moving, Some(job)),
-            DrainState::Failed(job) => (MoveState::Failed, job),
+            DrainState::Moving(task) if task.awaits_idle() => (MoveState::WaitingForCalls, Some(task)),
+            DrainState::Moving(task) => (MoveState::Moving, Some(task)),
+            DrainState::Failed(task) => (MoveState::Failed, task),
             DrainState::Done => (MoveState::Done, self.compute.last_move_of(server.id)),
         };
-        let target = job.and_then(|job| job.work.target()).map(|place| place.host);
+        let target = task.and_then(|task| task.work.target()).map(|place| place.host);
         let to = if state == DrainState::Done { Some(server.place.host) } else { target };
         DrainedServer {
             server: server.id.to_string(),
             name: server.profile.name.clone(),
             state: word,
-            task: job.map(|job| job.id.to_string()),
+            task: task.map(|task| task.id.to_string()),
             to: to.map(|host| self.host_name(host)),
-            calls: job.and_then(|job| self.idle_wait(job)?.calls),
-            overdue: job.is_some_and(is_overdue),
-            awaits_phones: job.is_some_and(|job| self.compute.awaits_phones(job, self.now)),
-            phones_back: job.and_then(|job| self.phones_back(job)),
+            calls: task.and_then(|task| self.idle_wait(task)?.calls),
+            overdue: task.is_some_and(is_overdue),
+            awaits_phones: task.is_some_and(|task| self.compute.awaits_phones(task, self.now)),
+            phones_back: task.and_then(|task| self.phones_back(task)),
             awaits_copy: self.compute.replicas(server).map(|point| point.place.host == host).min() == Some(true),
             problem: self.drain_problem(host, state).as_deref().map(escape_for_display),
         }

@@ -6,10 +6,10 @@ use api_types::Time;
 use api_types::compute::{
     Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, Slot, ServerName,
 };
-use log_format::event::{self, Destination, JobKind, Selection, SnapshotPurpose};
+use log_format::event::{self, Destination, TaskKind, Selection, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
+use projections::decide::{self, Task, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 
 use super::{ComputeView, escape_for_display, site_of, transfer_rate, server_problem};
 
@@ -135,14 +135,14 @@ impl ComputeView<'_> {
 
     pub(crate) fn run(self, run: &decide::Run) -> Run {
         let is_live =
-            |id| self.compute.job(id).is_some_and(|job| job.end.is_none() && job.run() == Some(run.id));
-        let live = self.progress.iter().filter(|(job, _)| is_live(*job));
+            |id| self.compute.task(id).is_some_and(|task| task.end.is_none() && task.run() == Some(run.id));
+        let live = self.progress.iter().filter(|(task, _)| is_live(*task));
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?)));
         let ended = run.tally.rate.map_or(run.tally.uploaded_bytes, |rate| rate.bytes);
         let bytes = live.clone().fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
         // Copies run side by side, and the largest one says most about the link.
         let live = live.max_by_key(|(bytes, _)| *bytes);
-        let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::RestoreTest { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
+        let is_check_of_run = |task: &&Task| matches!(task.work, TaskKind::RestoreTest { point } if run.tasks.iter().any(|maker| maker.get() == point.get()));
         Run {
             id: run.id.to_string(),
             state: run.state().name().into(),
@@ -157,7 +157,7 @@ impl ComputeView<'_> {
             completed: run.tally.completed + run.tally.routine,
             failed: run.tally.failed,
             waiting: run.waiting.len(),
-            checking: self.compute.open_jobs().filter(is_check_of_run).count(),
+            checking: self.compute.open_tasks().filter(is_check_of_run).count(),
             failed_checks: run.tally.failed_restore_tests,
         }
     }

@@ -124,7 +124,7 @@ impl ComputeView<'_> {
     }
 
     fn newest_task(self, server: &decide::Server) -> Option<String> {
-        self.compute.open_jobs().rfind(|job| job.server() == Some(server.id)).map(|job| job.id.to_string())
+        self.compute.open_tasks().rfind(|task| task.server() == Some(server.id)).map(|task| task.id.to_string())
     }
 
     fn endings_without_output(self, server: &decide::Server) -> Option<ServerEndings> {

@@ -6,8 +6,8 @@ use api_types::compute::{
     ServerName, ServerStop, Task, StartedTask, WaitCode,
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
-use log_format::event::{self, JobKind, JobOutcome, Limiter, Output, PoolChange, Rate, Step};
-use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
+use log_format::event::{self, TaskOutcome, Limiter, Output, PoolChange, Rate, Step};
+use projections::decide::{self, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 use projections::read::actor_name;
 
 use super::server::server_stop;
@@ -43,117 +43,117 @@ pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
 }
 
 impl<'a> ComputeView<'a> {
-    pub(crate) fn task(self, job: &Job) -> Task {
-        let progress = self.progress.iter().find(|(id, _)| *id == job.id && job.end.is_none());
-        let (progress, profile) = (progress.map(|(_, progress)| progress), job.profile.as_ref());
-        let transfer = job.transfers().max_by_key(|transfer| transfer.rate.bytes);
+    pub(crate) fn task(self, task: &decide::Task) -> Task {
+        let progress = self.progress.iter().find(|(id, _)| *id == task.id && task.end.is_none());
+        let (progress, profile) = (progress.map(|(_, progress)| progress), task.profile.as_ref());
+        let transfer = task.transfers().max_by_key(|transfer| transfer.rate.bytes);
         let live = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
         let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
-        let (failure, cancelled_by) = failure_and_canceller(job);
+        let (failure, cancelled_by) = failure_and_canceller(task);
         let addresses =
             || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
-        let leaves_cluster = job.site.is_some() || job.repository.is_some();
-        let (wait, waits_for) = self.waiting_reason(job).unzip();
+        let leaves_cluster = task.site.is_some() || task.repository.is_some();
+        let (wait, waits_for) = self.waiting_reason(task).unzip();
         let fallback_reason =
             transfer.and_then(|transfer| transfer.fallback.as_deref()).map(escape_for_display);
         Task {
-            id: job.id.to_string(),
-            kind: if job.is_failback() { TaskKind::SiteFailback } else { job.work.name().into() },
-            state: job.end.as_ref().map_or(TaskState::Running, |(_, ending)| ending.name().into()),
-            cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
-            can_cancel: can_cancel(job),
-            automatic: job.is_failover(),
-            leaves_volume: leaves_volume(job),
-            kept_until: self.kept_until(job),
-            server: self.task_server(job),
-            image: job.image_name().map(str::to_owned),
-            label: job.label().map(str::to_owned),
+            id: task.id.to_string(),
+            kind: if task.is_failback() { TaskKind::SiteFailback } else { task.work.name().into() },
+            state: task.end.as_ref().map_or(TaskState::Running, |(_, ending)| ending.name().into()),
+            cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(task.id)),
+            can_cancel: can_cancel(task),
+            automatic: task.is_failover(),
+            leaves_volume: leaves_volume(task),
+            kept_until: self.kept_until(task),
+            server: self.task_server(task),
+            image: task.image_name().map(str::to_owned),
+            label: task.label().map(str::to_owned),
             address: addresses().next(),
             addresses: addresses().collect(),
             memory_bytes: profile.map(|profile| profile.memory_bytes),
             template: profile.map(|profile| escape_for_display(&profile.origin)),
-            host: self.host(job.at.host),
-            pool: job.at.pool.clone(),
-            to: job.work.target().filter(|_| !leaves_cluster).map(|place| self.host(place.host)),
-            site: job.site.clone(),
-            repository: job.repository.clone(),
-            run: job.run().map(|run| run.to_string()),
-            steps: job.steps().iter().map(|step| step.name().into()).collect(),
-            steps_done: job.done.len(),
-            attempt: u16::from(job.failures) + 1,
+            host: self.host(task.at.host),
+            pool: task.at.pool.clone(),
+            to: task.work.target().filter(|_| !leaves_cluster).map(|place| self.host(place.host)),
+            site: task.site.clone(),
+            repository: task.repository.clone(),
+            run: task.run().map(|run| run.to_string()),
+            steps: task.steps().iter().map(|step| step.name().into()).collect(),
+            steps_done: task.done.len(),
+            attempt: u16::from(task.failures) + 1,
             waits_for,
             wait,
-            idle: self.idle_wait(job),
-            overdue: is_overdue(job),
-            awaits_phones: self.compute.awaits_phones(job, self.now),
-            phones_back: self.phones_back(job),
-            done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(job)),
+            idle: self.idle_wait(task),
+            overdue: is_overdue(task),
+            awaits_phones: self.compute.awaits_phones(task, self.now),
+            phones_back: self.phones_back(task),
+            done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(task)),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
             sync: sent.map(|(has_base, _)| if has_base { SyncKind::Incremental } else { SyncKind::Full }),
             rate: sent.map(|(_, rate)| transfer_rate(rate)),
             fallback: fallback_reason.as_deref().and_then(FallbackSentence::recognise).map(cause),
             fallback_reason,
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
-            stop: job.done.iter().find_map(|done| stop_result(&done.output)),
-            live: job.is_live(),
-            keeps_volume: job.keeps_volume(),
-            fenced: fenced_clients(job),
-            pause_ms: job.arrival().filter(|millis| *millis != 0),
-            answers_sip: job.output_of(Step::Try).map(Output::has_answered),
-            answers_strangers: answers_unknown_sources(job).filter(|_| self.compute.knows_phones_way()),
-            check: self.point_made_by(job).and_then(|point| self.restore_test_result(point)),
-            mac_held_by: job.mac_held_by.clone(),
+            stop: task.done.iter().find_map(|done| stop_result(&done.output)),
+            live: task.is_live(),
+            keeps_volume: task.keeps_volume(),
+            fenced: fenced_clients(task),
+            pause_ms: task.arrival().filter(|millis| *millis != 0),
+            answers_sip: task.output_of(Step::Try).map(Output::has_answered),
+            answers_strangers: answers_unknown_sources(task).filter(|_| self.compute.knows_phones_way()),
+            check: self.point_made_by(task).and_then(|point| self.restore_test_result(point)),
+            mac_held_by: task.mac_held_by.clone(),
             problem: failure.map(server_problem),
-            by: actor_name(&job.by),
+            by: actor_name(&task.by),
             cancelled_by,
-            started_at: job.started_at.into(),
-            ended_at: job.end.as_ref().map(|(at, _)| Time::from(*at)),
-            duration_ms: u64::try_from(job.duration(self.now).as_millis()).unwrap_or(u64::MAX),
+            started_at: task.started_at.into(),
+            ended_at: task.end.as_ref().map(|(at, _)| Time::from(*at)),
+            duration_ms: u64::try_from(task.duration(self.now).as_millis()).unwrap_or(u64::MAX),
         }
     }
 
     /// The recovery point or the backup that a task of a run has made.
-    fn point_made_by(self, job: &Job) -> Option<&'a event::RecoveryPoint> {
-        job.run().and_then(|_| match job.repository {
-            Some(_) => self.compute.points_of(job.server()?).iter().find(|point| point.id == job.point()),
-            None => self.compute.point(job.server()?, job.point(), job.work.target()?),
+    fn point_made_by(self, task: &decide::Task) -> Option<&'a event::RecoveryPoint> {
+        task.run().and_then(|_| match task.repository {
+            Some(_) => self.compute.points_of(task.server()?).iter().find(|point| point.id == task.point()),
+            None => self.compute.point(task.server()?, task.point(), task.work.target()?),
         })
     }
 
     /// The server that a task works on, under its current name if the server still exists.
-    fn task_server(self, job: &Job) -> Option<ServerName> {
-        let subject = job.subject.as_ref()?;
+    fn task_server(self, task: &decide::Task) -> Option<ServerName> {
+        let subject = task.subject.as_ref()?;
         let name = self.compute.server(subject.id).map_or(&subject.name, |server| &server.profile.name);
         Some(ServerName::new(subject.id, name))
     }
 
     /// Why a running task makes no progress, if the cluster's state shows a reason.
-    fn waiting_reason(self, job: &Job) -> Option<(TaskWait, String)> {
-        job.step()?;
-        if let Some(host) = self.compute.host_with_blocking_leftover(job) {
+    fn waiting_reason(self, task: &decide::Task) -> Option<(TaskWait, String)> {
+        task.step()?;
+        if let Some(host) = self.compute.host_with_blocking_leftover(task) {
             return Some(wait_for_host(WaitCode::OlderCopy, self.host_name(host)));
         }
-        let silent = (!self.is_active(job.host()))
-            .then(|| wait_for_host(WaitCode::HostSilent, self.host_name(job.host())));
-        if job.host() == job.at.host {
-            self.lease_wait(job).or(silent)
+        let silent = (!self.is_active(task.host()))
+            .then(|| wait_for_host(WaitCode::HostSilent, self.host_name(task.host())));
+        if task.host() == task.at.host {
+            self.lease_wait(task).or(silent)
         } else {
-            silent.or_else(|| self.lease_wait(job))
+            silent.or_else(|| self.lease_wait(task))
         }
     }
 
     /// The count in the log, or else that of the server's host while the phones are awaited.
-    pub(super) fn phones_back(self, job: &Job) -> Option<PhonesBack> {
+    pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
         let so_far = || {
-            let server = self.compute.server(job.server()?).filter(|_| self.compute.awaits_phones(job, self.now))?;
+            let server = self.compute.server(task.server()?).filter(|_| self.compute.awaits_phones(task, self.now))?;
             self.health_of(server).filter(|seen| seen.log_since == server.condition.1)?.service.phones_back.clone()
         };
-        job.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| 0 < count.phones)
+        task.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| 0 < count.phones)
     }
 
-    pub(super) fn idle_wait(self, job: &Job) -> Option<IdleWait> {
-        let deadline = job.deadline.filter(|_| job.awaits_idle())?.into();
-        let seen = job.server().and_then(|id| self.health_of(self.compute.server(id)?));
+    pub(super) fn idle_wait(self, task: &decide::Task) -> Option<IdleWait> {
+        let deadline = task.deadline.filter(|_| task.awaits_idle())?.into();
+        let seen = task.server().and_then(|id| self.health_of(self.compute.server(id)?));
         Some(IdleWait { deadline, calls: seen.and_then(|seen| seen.service.calls) })
     }
 }
@@ -169,55 +169,55 @@ pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) 
     (TaskWait { code, host, ..TaskWait::default() }, sentence)
 }
 
-fn leaves_volume(job: &Job) -> bool {
-    job.work == JobKind::Delete
-        && matches!(job.end, Some((_, JobOutcome::Completed)))
-        && job.result_of(Step::Stop).is_none()
+fn leaves_volume(task: &decide::Task) -> bool {
+    task.work == event::TaskKind::Delete
+        && matches!(task.end, Some((_, TaskOutcome::Completed)))
+        && task.result_of(Step::Stop).is_none()
 }
 
-pub(super) fn is_overdue(job: &Job) -> bool {
-    job.output_of(Step::AwaitIdle) == Some(&Output::Overdue)
+pub(super) fn is_overdue(task: &decide::Task) -> bool {
+    task.output_of(Step::AwaitIdle) == Some(&Output::Overdue)
 }
 
-fn can_cancel(job: &Job) -> bool {
-    job.end.is_none()
-        && !job.has_switched()
-        && job.step() != Some(Step::CheckArrival)
-        && !job.is_replacing_volume()
-        && (job.awaits_idle()
-            || job.work == JobKind::ChangePool(PoolChange::Scrub)
+fn can_cancel(task: &decide::Task) -> bool {
+    task.end.is_none()
+        && !task.has_switched()
+        && task.step() != Some(Step::CheckArrival)
+        && !task.is_replacing_volume()
+        && (task.awaits_idle()
+            || task.work == event::TaskKind::ChangePool(PoolChange::Scrub)
             || !matches!(
-                job.work,
-                JobKind::Delete
-                    | JobKind::MakePool { .. }
-                    | JobKind::AdoptPool(_)
-                    | JobKind::ChangePool(_)
-                    | JobKind::Restart
+                task.work,
+                event::TaskKind::Delete
+                    | event::TaskKind::MakePool { .. }
+                    | event::TaskKind::AdoptPool(_)
+                    | event::TaskKind::ChangePool(_)
+                    | event::TaskKind::Restart
             ))
 }
 
-fn uploaded_bytes(job: &Job) -> Option<u64> {
-    if let Output::Uploaded(bytes) = job.output_of(Step::Upload)? { Some(*bytes) } else { None }
+fn uploaded_bytes(task: &decide::Task) -> Option<u64> {
+    if let Output::Uploaded(bytes) = task.output_of(Step::Upload)? { Some(*bytes) } else { None }
 }
 
 fn stop_result(output: &Output) -> Option<ServerStop> {
     if let Output::Stopped(stop) = output { Some(server_stop(*stop)) } else { None }
 }
 
-fn fenced_clients(job: &Job) -> Vec<String> {
-    let Some(Output::Fenced(clients)) = job.output_of(Step::Fence) else { return Vec::new() };
+fn fenced_clients(task: &decide::Task) -> Vec<String> {
+    let Some(Output::Fenced(clients)) = task.output_of(Step::Fence) else { return Vec::new() };
     clients.iter().map(|client| escape_for_display(client)).collect()
 }
 
-fn failure_and_canceller(job: &Job) -> (Option<&event::Problem>, Option<String>) {
-    match &job.end {
-        None => (job.problem.as_ref(), None),
-        Some((_, JobOutcome::Completed)) => (None, None),
-        Some((_, JobOutcome::Failed(problem))) => (Some(problem), None),
-        Some((_, JobOutcome::Cancelled(by))) => (None, Some(actor_name(by))),
+fn failure_and_canceller(task: &decide::Task) -> (Option<&event::Problem>, Option<String>) {
+    match &task.end {
+        None => (task.problem.as_ref(), None),
+        Some((_, TaskOutcome::Completed)) => (None, None),
+        Some((_, TaskOutcome::Failed(problem))) => (Some(problem), None),
+        Some((_, TaskOutcome::Cancelled(by))) => (None, Some(actor_name(by))),
     }
 }
 
-fn answers_unknown_sources(job: &Job) -> Option<bool> {
-    job.output_of(Step::Try).filter(|output| output.has_answered()).map(|output| *output == Output::Reached)
+fn answers_unknown_sources(task: &decide::Task) -> Option<bool> {
+    task.output_of(Step::Try).filter(|output| output.has_answered()).map(|output| *output == Output::Reached)
 }

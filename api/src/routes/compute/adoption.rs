@@ -149,7 +149,7 @@ impl<'a> AdoptionCandidate<'a> {
             self.compute.leftovers().map(|(left, _)| left).filter(|left| left.server == self.held.server);
         self.held.copies.iter().any(|copy| copy.point.is_none())
             && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
-            && self.compute.open_jobs().all(|job| job.id.get() != self.held.server.get())
+            && self.compute.open_tasks().all(|task| task.id.get() != self.held.server.get())
     }
 
     /// Whether the pool has an old volume of a server that lives on another host.
@@ -163,7 +163,7 @@ impl<'a> AdoptionCandidate<'a> {
         let is_new = move |id: RecoveryPointId| {
             self.compute.point(self.held.server, id, self.place).is_none()
                 && self.compute.leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
-                && self.compute.open_jobs().all(|job| job.point() != id && job.second_point() != id)
+                && self.compute.open_tasks().all(|task| task.point() != id && task.second_point() != id)
         };
         self.held.copies.iter().filter_map(move |copy| Some((copy.point.filter(|id| is_new(*id))?, copy)))
     }

@@ -13,7 +13,7 @@ use engine_protocol::{ArchiveSession, ImportResult, Fence, Manifest, RepositoryS
 use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, ServerOption, ServerSpec};
-use log_format::ids::JobId;
+use log_format::ids::TaskId;
 use projections::decide::{
     CommandBody, ComputeCommand, NewImport, IncomingServer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
     dropped_settings, plain_name,
@@ -187,14 +187,14 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     };
     let mut started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     let is_owner_chosen = query.customer.is_some() || !call.rights()?.reaches(SYSTEM);
-    let job = started.task.as_deref().and_then(JobId::parse);
-    let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
+    let task = started.task.as_deref().and_then(TaskId::parse);
+    let task = task.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
     started.dropped =
         original.map(|_| dropped_in(&app, &started, &given, is_owner_chosen)).unwrap_or_default();
     drop(slot);
     let rest = std::mem::replace(parts, stream::empty().boxed());
     *parts = stream::iter([Ok(Bytes::from(first_bytes))]).chain(rest).boxed();
-    match fill_volume(call, job, manifest.is_some(), parts).await {
+    match fill_volume(call, task, manifest.is_some(), parts).await {
         Ok(_) if manifest.is_some() => Ok(started),
         Ok(arrival) => {
             let choices = Choices { nic, has_memory: query.memory_bytes.is_some() };
@@ -202,7 +202,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
         }
         Err(error) => {
             // The task may have failed by itself. If the leader is gone, it fails after a minute.
-            let cancel = CommandBody::compute(ComputeCommand::Cancel(job));
+            let cancel = CommandBody::compute(ComputeCommand::Cancel(task));
             drop(write.part_named(b"cancel").submit(&app.ports, cancel).await);
             Err(error)
         }
@@ -244,8 +244,8 @@ pub(super) fn dropped_in(
     is_owner_chosen: bool,
 ) -> Vec<String> {
     let compute = &app.ports.reads.views().compute;
-    let job = started.task.as_deref().and_then(JobId::parse).and_then(|job| compute.job(job));
-    job.and_then(|job| job.profile.as_ref())
+    let task = started.task.as_deref().and_then(TaskId::parse).and_then(|task| compute.task(task));
+    task.and_then(|task| task.profile.as_ref())
         .map(|made| dropped(given, made, is_owner_chosen))
         .unwrap_or_default()
 }
@@ -270,17 +270,17 @@ async fn read_head(parts: &mut BodyParts) -> Result<(Option<Manifest>, Vec<u8>),
 
 async fn fill_volume(
     call: &mut Call,
-    job: JobId,
+    task: TaskId,
     is_export: bool,
     body: &mut BodyParts,
 ) -> Result<ImportResult, ApiError> {
     let found = {
         let compute = &call.app.ports.reads.views().compute;
-        compute.job(job).and_then(|job| {
-            Some((job.subject.clone()?, job.at.clone(), job.epoch, compute.import_limit(job)))
+        compute.task(task).and_then(|task| {
+            Some((task.subject.clone()?, task.at.clone(), task.epoch, compute.import_limit(task)))
         })
     };
-    let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
+    let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", task.to_string()))?;
     let visit = ServerAccess::new(call, subject.id, subject.customer, at.host)?.needing(Privilege::ServerEdit);
     let fence = Fence { server: subject.id, epoch };
     let request = match limit {

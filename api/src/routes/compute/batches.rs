@@ -7,7 +7,7 @@ use http::StatusCode;
 use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
 use log_format::ids::{BatchId, ServerId};
 use projections::decide::{
-    BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, Job,
+    BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, Task,
     MAX_BATCH_SERVERS, Refused, SYSTEM,
 };
 use projections::read::{Page, ReadModels};
@@ -142,9 +142,9 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
     let (rights, typed) = (call.rights()?, call.path_value("vps"));
     let sealed = context.view(|views| {
         let (server, compute) = (find_server(views, rights, typed)?, &views.compute);
-        let job =
+        let task =
             compute.batch(batch_from_path(&call, views)?).and_then(|batch| compute.update_in(batch, server));
-        let run = job.filter(|job| compute.snapshot_before(job).is_some()).and_then(Job::command_run);
+        let run = task.filter(|task| compute.snapshot_before(task).is_some()).and_then(Task::command_run);
         let run = run.ok_or_else(|| Refused::NotFound("output of the update of", typed.to_owned()))?;
         Ok::<_, ApiError>(run.output.clone())
     })?;

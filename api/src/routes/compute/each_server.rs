@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api_types::compute::{HostTasksStarted, SkippedServer};
 use http::StatusCode;
-use log_format::ids::{JobId, ServerId};
+use log_format::ids::{TaskId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand};
 
 use super::request_missing_bridge_reports;
@@ -18,7 +18,7 @@ use crate::write::IdempotentWrite;
 pub(super) enum ServerAction {
     Submit(Box<ComputeCommand>),
     /// This task does the work already.
-    Follow(JobId),
+    Follow(TaskId),
     /// It is not meant to run, for this reason.
     LeftOut(String),
 }
@@ -27,26 +27,26 @@ pub(super) enum ServerAction {
 pub(super) struct TaskPerServer {
     app: Arc<App>,
     write: IdempotentWrite,
-    jobs: Vec<JobId>,
+    tasks: Vec<TaskId>,
     skipped: Vec<SkippedServer>,
 }
 
 impl TaskPerServer {
     pub(super) async fn begin(app: Arc<App>, write: IdempotentWrite) -> Self {
         request_missing_bridge_reports(&app).await;
-        Self { app, write, jobs: Vec::new(), skipped: Vec::new() }
+        Self { app, write, tasks: Vec::new(), skipped: Vec::new() }
     }
 
     /// Does the next thing for a server, and returns its refusal as an error.
     pub(super) async fn start(&mut self, id: ServerId, name: &str, next: ServerAction) -> Result<(), ApiError> {
         match next {
-            ServerAction::Follow(job) => self.jobs.push(job),
+            ServerAction::Follow(task) => self.tasks.push(task),
             ServerAction::LeftOut(reason) => self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason),
             ServerAction::Submit(command) => {
                 let write = self.write.part_named(&id.get());
                 write.submit(&self.app.ports, CommandBody::compute(*command)).await?;
                 let views = self.app.ports.reads.views();
-                self.jobs.extend(views.compute.jobs().find(|job| job.command == write.id).map(|job| job.id));
+                self.tasks.extend(views.compute.tasks().find(|task| task.command == write.id).map(|task| task.id));
             }
         }
         Ok(())
@@ -78,8 +78,8 @@ impl TaskPerServer {
 
     pub(super) fn finish(self) -> HostTasksStarted {
         let (now, views) = (self.app.ports.reads.now(), self.app.ports.reads.views());
-        let tasks = self.jobs.iter().filter_map(|id| views.compute.job(*id));
-        let tasks = tasks.map(|job| ComputeView::new(&views, now).task(job)).collect();
+        let tasks = self.tasks.iter().filter_map(|id| views.compute.task(*id));
+        let tasks = tasks.map(|task| ComputeView::new(&views, now).task(task)).collect();
         HostTasksStarted { tasks, skipped: self.skipped }
     }
 }

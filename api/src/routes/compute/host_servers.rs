@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 
 use api_types::compute::{PostHostDrain, PostHostTakeover};
 use http::StatusCode;
-use log_format::event::{JobKind, Privilege, Step};
+use log_format::event::{TaskKind, Privilege, Step};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Server};
+use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Task, Server};
 use warp::reply::Response;
 
 use super::each_server::{TaskPerServer, ServerAction};
@@ -51,7 +51,7 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (host, rights) = (host_from_path(&call)?, call.rights()?);
-    let is_of_host = |job: &Job| job.at.host == host || job.work.target().is_some_and(|to| to.host == host);
+    let is_of_host = |task: &Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
     let (health, now) = (fetch_calls(&call.app, is_of_host).await, context.now());
     context.json(&context.view(|views| {
         ComputeView { health: &health, ..ComputeView::new(views, now) }.host_servers(host, rights)
@@ -86,10 +86,10 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let is_chosen = |server: &Server| server.place.host == host;
     start_for_each(call, is_chosen, |shown, server| {
         // A forced takeover replaces one that waits for the lease of a silent host.
-        let is_past_wait = |job: &Job| is_forced(job) || job.result_of(Step::Stop).is_some();
-        let is_enough = |job: &&Job| !force || shown.is_active(host) || is_past_wait(job);
-        if let Some(job) = shown.compute.takeover_of(server).filter(is_enough) {
-            return Ok(ServerAction::Follow(job.id));
+        let is_past_wait = |task: &Task| is_forced(task) || task.result_of(Step::Stop).is_some();
+        let is_enough = |task: &&Task| !force || shown.is_active(host) || is_past_wait(task);
+        if let Some(task) = shown.compute.takeover_of(server).filter(is_enough) {
+            return Ok(ServerAction::Follow(task.id));
         }
         if !server.is_on {
             return Ok(ServerAction::LeftOut("it is switched off".to_owned()));
@@ -107,8 +107,8 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-const fn is_forced(job: &Job) -> bool {
-    matches!(job.work, JobKind::Takeover { is_forced: true, .. })
+const fn is_forced(task: &Task) -> bool {
+    matches!(task.work, TaskKind::Takeover { is_forced: true, .. })
 }
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
@@ -118,11 +118,11 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     check_failback(&call, host)?;
     let is_chosen = |server: &Server| has_left(server, host);
     start_for_each(call, is_chosen, |shown, server| {
-        let is_on_its_way = |job: &&Job| {
-            job.server() == Some(server.id) && matches!(&job.work, JobKind::Move { to } if to.host == host)
+        let is_on_its_way = |task: &&Task| {
+            task.server() == Some(server.id) && matches!(&task.work, TaskKind::Move { to } if to.host == host)
         };
         let command = || ServerAction::Submit(Box::new(command_for(server.id, IdleWork::Move(Some(host)), deadline)));
-        Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, |job| ServerAction::Follow(job.id)))
+        Ok(shown.compute.open_tasks().find(is_on_its_way).map_or_else(command, |task| ServerAction::Follow(task.id)))
     })
     .await
 }
@@ -133,11 +133,11 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
     let is_on_its_way = |server: &Server| {
-        let mut jobs = views.compute.open_jobs();
-        jobs.any(|job| {
-            job.server() == Some(server.id)
-                && job.work.target().is_some_and(|to| to.host == host)
-                && job.changes_host()
+        let mut tasks = views.compute.open_tasks();
+        tasks.any(|task| {
+            task.server() == Some(server.id)
+                && task.work.target().is_some_and(|to| to.host == host)
+                && task.changes_host()
         })
     };
     let away =

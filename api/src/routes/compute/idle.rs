@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api_types::compute::PostWhenIdle;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job};
+use projections::decide::{ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Task};
 
 use super::phones::fetch_health;
 use crate::app::App;
@@ -36,15 +36,15 @@ pub(super) const fn command_for(server: ServerId, work: IdleWork, deadline: Opti
 /// Fetches the reports that count the calls or the phones for which the selected tasks wait.
 pub(super) async fn fetch_calls(
     app: &App,
-    is_shown: impl Fn(&Job) -> bool,
+    is_shown: impl Fn(&Task) -> bool,
 ) -> Vec<(HostId, Arc<HostHealth>)> {
     let hosts: BTreeSet<HostId> = {
         let (now, compute) = (app.ports.reads.now(), &app.ports.reads.views().compute);
-        let waits = |job: &&Job| (job.awaits_idle() || compute.awaits_phones(job, now)) && is_shown(job);
+        let waits = |task: &&Task| (task.awaits_idle() || compute.awaits_phones(task, now)) && is_shown(task);
         compute
-            .recent_jobs(now)
+            .recent_tasks(now)
             .filter(waits)
-            .filter_map(|job| Some(compute.server(job.server()?)?.place.host))
+            .filter_map(|task| Some(compute.server(task.server()?)?.place.host))
             .collect()
     };
     fetch_health(app, |host| hosts.contains(host)).await

@@ -88,7 +88,7 @@ fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
         seconds: record.length(shown.now).as_secs().max(1),
         cause: if outage.is_observed { outage.cause.name().into() } else { OutageCause::Unknown },
         planned: outage.cause.is_planned(),
-        task: outage.job.map(|job| job.to_string()),
+        task: outage.task.map(|task| task.to_string()),
         lost_since: outage.lost_since.map(Into::into),
         lost_seconds: outage.lost_since.map(|since| outage.from.since(since).as_secs()),
         calls_cut: *calls_cut,

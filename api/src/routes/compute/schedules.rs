@@ -13,7 +13,7 @@ use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Job, MIN_CYCLE_WITH_START_TIME, Refused,
+    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Task, MIN_CYCLE_WITH_START_TIME, Refused,
     ScheduleDefinition, ScheduleState, link_mbps, short_name,
 };
 use projections::read::ReadModels;
@@ -74,7 +74,7 @@ async fn respond_with_progress<T: Serialize>(
     let context = ReadContext::of_provider(&mut call).await?;
     let app = call.app.clone();
     let (progress, now) =
-        (context.live(fetch_task_progress(&app, |job| job.run().is_some())).await, context.now());
+        (context.live(fetch_task_progress(&app, |task| task.run().is_some())).await, context.now());
     context.json(
         &context
             .view(|views| read(ComputeView { progress: &progress, ..ComputeView::new(views, now) }, &call))?,
@@ -138,9 +138,9 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
         let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
         let run =
             runs.iter().find(|run| run.id == id).ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
-        let is_own = |job: &&Job| Viewer { rights, views: shown.views }.sees_job(job);
-        let tasks = run.jobs.iter().filter_map(|job| shown.compute.job(*job)).filter(is_own);
-        Ok(RunWithTasks { run: shown.run(run), tasks: tasks.map(|job| shown.task(job)).collect() })
+        let is_own = |task: &&Task| Viewer { rights, views: shown.views }.sees_task(task);
+        let tasks = run.tasks.iter().filter_map(|task| shown.compute.task(*task)).filter(is_own);
+        Ok(RunWithTasks { run: shown.run(run), tasks: tasks.map(|task| shown.task(task)).collect() })
     })
     .await
 }

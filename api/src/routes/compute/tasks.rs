@@ -4,8 +4,8 @@
 use api_types::compute::TaskState;
 use http::StatusCode;
 use log_format::event::Privilege;
-use log_format::ids::JobId;
-use projections::decide::{ComputeCommand, Job, Refused, SYSTEM};
+use log_format::ids::TaskId;
+use projections::decide::{ComputeCommand, Task, Refused, SYSTEM};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -30,10 +30,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::ServerOperate),
 ];
 
-fn task_from_path(call: &Call, views: &ReadModels) -> Result<JobId, ApiError> {
+fn task_from_path(call: &Call, views: &ReadModels) -> Result<TaskId, ApiError> {
     let rights = call.rights()?;
-    let own = views.compute.jobs().filter(|job| Viewer { rights, views }.sees_job(job));
-    find_by_prefix("task", own.map(|job| job.id), call.path_value("task"))
+    let own = views.compute.tasks().filter(|task| Viewer { rights, views }.sees_task(task));
+    find_by_prefix("task", own.map(|task| task.id), call.path_value("task"))
 }
 
 #[derive(Deserialize)]
@@ -55,27 +55,27 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
         (NameSearch::new(&q), page::parse_word("state", state.as_deref(), TaskState::WORDS)?);
     let (page, rights, app) = (page::parse(page, per)?, call.rights()?.clone(), call.app.clone());
     let server = server.map(|typed| context.view(|views| find_server(views, &rights, &typed))).transpose()?;
-    let is_asked = |job: &Job| server.is_none() || [job.server(), job.reads()].contains(&server);
-    let is_followed = |job: &Job| {
-        is_asked(job) && rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
+    let is_asked = |task: &Task| server.is_none() || [task.server(), task.reads()].contains(&server);
+    let is_followed = |task: &Task| {
+        is_asked(task) && rights.reaches(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
     };
     let health = context.live(fetch_calls(&app, is_followed)).await;
     let (progress, now) = (context.live(fetch_task_progress(&app, is_followed)).await, context.now());
     context.json(&context.view(|views| {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         let viewer = Viewer { rights: &rights, views };
-        let is_found = |job: &Job| match &job.subject {
+        let is_found = |task: &Task| match &task.subject {
             Some(own) => search.finds(&own.name) || shown.finds_customer(&search, &own.customer),
-            None => search.finds(job.image_name().unwrap_or(&job.at.pool)),
+            None => search.finds(task.image_name().unwrap_or(&task.at.pool)),
         };
-        let has_state = |job: &Job| {
-            state.is_none_or(|state| job.end.as_ref().map_or("running", |(_, end)| end.name()) == state)
+        let has_state = |task: &Task| {
+            state.is_none_or(|state| task.end.as_ref().map_or("running", |(_, end)| end.name()) == state)
         };
-        let jobs = views
+        let tasks = views
             .compute
-            .jobs()
-            .filter(|job| is_asked(job) && viewer.sees_job(job) && has_state(job) && is_found(job));
-        paginate((&call.pages, shown), (Vec::from_iter(jobs), page), |job| job.id).map(|job| shown.task(job))
+            .tasks()
+            .filter(|task| is_asked(task) && viewer.sees_task(task) && has_state(task) && is_found(task));
+        paginate((&call.pages, shown), (Vec::from_iter(tasks), page), |task| task.id).map(|task| shown.task(task))
     }))
 }
 
@@ -85,11 +85,11 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
     context
         .live(crate::routes::waiting::until(&app, call.wait(), |views| super::is_task_done(views, id)))
         .await;
-    let health = context.live(fetch_calls(&app, |job| job.id == id)).await;
-    let (progress, now) = (context.live(fetch_task_progress(&app, |job| job.id == id)).await, context.now());
+    let health = context.live(fetch_calls(&app, |task| task.id == id)).await;
+    let (progress, now) = (context.live(fetch_task_progress(&app, |task| task.id == id)).await, context.now());
     let task = context.view(|views| {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
-        views.compute.job(id).map(|job| shown.task(job))
+        views.compute.task(id).map(|task| shown.task(task))
     });
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
 }

@@ -5,14 +5,14 @@ mod safety;
 
 use log_format::event::*;
 use log_format::ids::{
-    BatchId, ClusterId, Epoch, HostId, ImageId, JobId, PairingId, RecoveryPointId, RunId, SecretId, UserId, ServerId,
+    BatchId, ClusterId, Epoch, HostId, ImageId, TaskId, PairingId, RecoveryPointId, RunId, SecretId, UserId, ServerId,
 };
 use log_format::time::Timestamp;
 
 use self::safety::{batches, certificates, fencing, pool_care, sequences, shared_pools};
 
 const SERVER: ServerId = ServerId::new([0xe1; 16]);
-const JOB: JobId = JobId::new([0xe2; 16]);
+const TASK: TaskId = TaskId::new([0xe2; 16]);
 const POINT: RecoveryPointId = RecoveryPointId::new([0xe3; 16]);
 const RUN: RunId = RunId::new([0xe4; 16]);
 const MAC: Mac = Mac([2, 0xab, 0xcd, 0, 0, 1]);
@@ -119,8 +119,8 @@ fn wide_specs() -> Vec<Event> {
 fn later_steps() -> Vec<Event> {
     let (step, problem) = (Step::Start, Problem::new(ProblemCode::EngineFailed, "it failed"));
     vec![
-        JobStepDone { job: JOB, step, output: Output::Done }.into(),
-        JobStepFailed { job: JOB, step, problem }.into(),
+        TaskStepDone { task: TASK, step, output: Output::Done }.into(),
+        TaskStepFailed { task: TASK, step, problem }.into(),
     ]
 }
 
@@ -173,24 +173,24 @@ fn servers() -> Vec<Event> {
 
 fn works() -> Vec<Event> {
     let password = Some(Sealed { key: SecretId::new([0xb2; 16]), bytes: vec![0xc3; 40] });
-    let pool = |site| JobKind::MakePool { kind: StoreKind::Btrfs, site };
+    let pool = |site| TaskKind::MakePool { kind: StoreKind::Btrfs, site };
     let purpose = SnapshotPurpose::Replica("offsite".to_owned());
     let works = [
         pool(PoolSite::Default),
         pool(PoolSite::Loop(8 << 30)),
         pool(PoolSite::Existing("/srv/pool".to_owned())),
-        JobKind::Create { source: Source::Template("debian".to_owned()), password: None, may_move: true },
-        JobKind::Create { source: Source::Image("/srv/pbx".to_owned()), password, may_move: false },
-        JobKind::Clone { original: SERVER },
-        JobKind::Restore { of: SERVER, point: POINT },
-        JobKind::Delete,
-        JobKind::Copy { run: RUN, to: place(2), purpose, limit_mbps: Some(100) },
-        JobKind::Move { to: place(2) },
-        JobKind::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
-        JobKind::RestoreTest { point: POINT },
+        TaskKind::Create { source: Source::Template("debian".to_owned()), password: None, may_move: true },
+        TaskKind::Create { source: Source::Image("/srv/pbx".to_owned()), password, may_move: false },
+        TaskKind::Clone { original: SERVER },
+        TaskKind::Restore { of: SERVER, point: POINT },
+        TaskKind::Delete,
+        TaskKind::Copy { run: RUN, to: place(2), purpose, limit_mbps: Some(100) },
+        TaskKind::Move { to: place(2) },
+        TaskKind::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
+        TaskKind::RestoreTest { point: POINT },
     ];
     let started =
-        |work| JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System };
+        |work| TaskStarted { task: TASK, subject: Some(subject()), at: place(1), work, by: Actor::System };
     works.map(|work| started(work).into()).into()
 }
 
@@ -206,23 +206,23 @@ fn steps() -> Vec<Event> {
     let others = [Output::Done, Output::Stopped(STOP), Output::Lapsed, Output::TestBooted(true)];
     let outputs = Limiter::ALL.map(sent).into_iter().chain(others);
     let done =
-        Step::ALL.into_iter().zip(outputs).map(|(step, output)| JobStepDone { job: JOB, step, output });
+        Step::ALL.into_iter().zip(outputs).map(|(step, output)| TaskStepDone { task: TASK, step, output });
     let problem = |code| Problem::new(code, "it failed");
     let failed =
-        ProblemCode::ALL.map(|code| JobStepFailed { job: JOB, step: Step::Send, problem: problem(code) });
+        ProblemCode::ALL.map(|code| TaskStepFailed { task: TASK, step: Step::Send, problem: problem(code) });
     let endings = [
-        JobOutcome::Completed,
-        JobOutcome::Failed(problem(ProblemCode::NoSpace)),
-        JobOutcome::Cancelled(Actor::System),
+        TaskOutcome::Completed,
+        TaskOutcome::Failed(problem(ProblemCode::NoSpace)),
+        TaskOutcome::Cancelled(Actor::System),
     ];
-    let ended = endings.map(|ending| JobEnded { job: JOB, subject: Some(subject()), ending }.into());
+    let ended = endings.map(|ending| TaskEnded { task: TASK, subject: Some(subject()), ending }.into());
     let leftover = |remains| Leftover { place: place(1), server: SERVER, remains };
     let epoch = Epoch::new(2);
     let remains =
         [LeftoverKind::Volume(epoch), LeftoverKind::Diverged(epoch, POINT), LeftoverKind::Snapshot(POINT)];
     let others = [
-        JobHandedOver { job: JOB, to: place(2) }.into(),
-        LeftoversNoted { job: Some(JOB), leftovers: remains.map(leftover).into() }.into(),
+        TaskHandedOver { task: TASK, to: place(2) }.into(),
+        LeftoversNoted { task: Some(TASK), leftovers: remains.map(leftover).into() }.into(),
         LeftoverRemoved { leftover: leftover(LeftoverKind::Snapshot(POINT)) }.into(),
     ];
     done.map(Event::from).chain(failed.map(Event::from)).chain(ended).chain(others).collect()
@@ -276,7 +276,7 @@ fn findings() -> Vec<Event> {
         vec![CheckTarget, SecondSnapshot, SecondSend, RecheckTarget, Start, StopAtTarget]
     };
     let others = [
-        JobPlanned { job: JOB, steps, cause: Some(problem.clone()) }.into(),
+        TaskPlanned { task: TASK, steps, cause: Some(problem.clone()) }.into(),
         NetworkClassified { network: network(), is_own: true }.into(),
         RecoveryPointLost { subject: subject(), point: POINT, place: place(2), purpose: purpose(), taken_at: AT }
             .into(),
@@ -293,14 +293,14 @@ fn guests() -> Vec<Event> {
     let (image, text) = (ImageId::new([0xe5; 16]), str::to_owned);
     let (name, source) = (text("freepbx"), text("/srv/images/pbx.tar.zst"));
     let works = [
-        JobKind::Create { source: Source::Added(image), password: None, may_move: true },
-        JobKind::AddImage { name: name.clone(), source: source.clone(), offer: ImageOffer::All },
-        JobKind::Snapshot { label: text("monday") },
-        JobKind::Rollback { point: POINT, from: place(2), label: text("before-rollback-1") },
-        JobKind::Restart,
+        TaskKind::Create { source: Source::Added(image), password: None, may_move: true },
+        TaskKind::AddImage { name: name.clone(), source: source.clone(), offer: ImageOffer::All },
+        TaskKind::Snapshot { label: text("monday") },
+        TaskKind::Rollback { point: POINT, from: place(2), label: text("before-rollback-1") },
+        TaskKind::Restart,
     ];
     let started = works.map(|work| {
-        JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System }.into()
+        TaskStarted { task: TASK, subject: Some(subject()), at: place(1), work, by: Actor::System }.into()
     });
     let accesses = [
         GuestAccess::Command { program: text("asterisk"), user: text("root") },
@@ -316,9 +316,9 @@ fn guests() -> Vec<Event> {
     let offer = ImageOffer::Customers(vec![text("city-bank")]);
     let others = [
         ServerChanged { server: SERVER, after, before: plain, is_live: false }.into(),
-        JobStepDone { job: JOB, step: Step::Unpack, output: Output::Unpacked(541 << 20) }.into(),
-        JobPlanned { job: JOB, steps: vec![Step::ReplaceVolume, Step::RecoverVolume], cause: None }.into(),
-        GuestSetupSealed { job: JOB, setup: Sealed { key: SecretId::new([0xe6; 16]), bytes: vec![1, 2, 3] } }
+        TaskStepDone { task: TASK, step: Step::Unpack, output: Output::Unpacked(541 << 20) }.into(),
+        TaskPlanned { task: TASK, steps: vec![Step::ReplaceVolume, Step::RecoverVolume], cause: None }.into(),
+        GuestSetupSealed { task: TASK, setup: Sealed { key: SecretId::new([0xe6; 16]), bytes: vec![1, 2, 3] } }
             .into(),
         NetworkServicesSet { name: text("LAN"), services }.into(),
         ImageDefined { image: Image { id: image, name: name.clone(), source, bytes: 541 << 20, offer } }
@@ -333,8 +333,8 @@ fn guests() -> Vec<Event> {
 fn neighbours() -> Vec<Event> {
     let (text, floating) = (str::to_owned, std::net::IpAddr::from([10, 1, 0, 50]));
     let started = [PoolChange::Grow(16 << 30), PoolChange::Remove].map(|change| {
-        let work = JobKind::ChangePool(change);
-        JobStarted { job: JOB, subject: None, at: place(1), work, by: Actor::System }.into()
+        let work = TaskKind::ChangePool(change);
+        TaskStarted { task: TASK, subject: None, at: place(1), work, by: Actor::System }.into()
     });
     let plain = profile(BackupExclusion::Never);
     let changed = AddressFilter::ALL.map(|filter| {
@@ -370,7 +370,7 @@ fn neighbours() -> Vec<Event> {
         Filtered::ClosedNetwork([10, 2, 0, 2].into()),
     ];
     let others = [
-        JobStepDone { job: JOB, step: Step::ChangePool, output: Output::Done }.into(),
+        TaskStepDone { task: TASK, step: Step::ChangePool, output: Output::Done }.into(),
         QuotasSet { customer: text("city-bank"), quotas }.into(),
         CapacityMeasured { host: HostId::new(1), capacity }.into(),
         PoolJudged { place: place(1), is_nearly_full: true, total_bytes, free_bytes }.into(),
@@ -406,13 +406,13 @@ fn failovers() -> Vec<Event> {
         LeasePolicySet { host, policy: LeasePolicy { seconds: 15, unplugs: true, absence } }.into()
     });
     let after = ServerSpec { options: vec![ServerOption::Priority(900)], ..before.clone() };
-    let work = JobKind::Stop { grace_seconds: 60 };
+    let work = TaskKind::Stop { grace_seconds: 60 };
     let others = [
         ServerChanged { server: SERVER, after, before, is_live: false }.into(),
-        JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System }.into(),
-        JobPlanned { job: JOB, steps: vec![Step::AwaitIdle, Step::Stop], cause: None }.into(),
-        JobStepDone { job: JOB, step: Step::AwaitIdle, output: Output::Overdue }.into(),
-        JobDeadlineSet { job: JOB, seconds: 1_800 }.into(),
+        TaskStarted { task: TASK, subject: Some(subject()), at: place(1), work, by: Actor::System }.into(),
+        TaskPlanned { task: TASK, steps: vec![Step::AwaitIdle, Step::Stop], cause: None }.into(),
+        TaskStepDone { task: TASK, step: Step::AwaitIdle, output: Output::Overdue }.into(),
+        TaskDeadlineSet { task: TASK, seconds: 1_800 }.into(),
         LeasesWaived { servers: vec![SERVER], is_waived: true }.into(),
         DrainSet { host, is_draining: true, deadline_seconds: 1_800 }.into(),
     ];
@@ -426,15 +426,15 @@ fn sealed() -> Sealed {
 /// The kinds and variants of level 12 that are about archives, adopted pools and repositories.
 fn outside() -> Vec<Event> {
     let dataset = || "vault".to_owned();
-    let works = [JobKind::Import, JobKind::AdoptPool("/srv/vps".to_owned()), JobKind::Tidy(dataset())];
+    let works = [TaskKind::Import, TaskKind::AdoptPool("/srv/vps".to_owned()), TaskKind::Tidy(dataset())];
     let started = works
-        .map(|work| JobStarted { job: JOB, subject: None, at: place(1), work, by: Actor::System }.into());
+        .map(|work| TaskStarted { task: TASK, subject: None, at: place(1), work, by: Actor::System }.into());
     let steps = [Step::Receive, Step::AdoptPool, Step::Tidy, Step::SendToSite, Step::Fetch, Step::LastFetch];
-    let done = steps.map(|step| JobStepDone { job: JOB, step, output: Output::Done }.into());
+    let done = steps.map(|step| TaskStepDone { task: TASK, step, output: Output::Done }.into());
     let repository =
         Repository { location: "s3:s3.example.net/pbx".to_owned(), secrets: sealed(), keeps_state: true };
     let others = [
-        JobStepDone { job: JOB, step: Step::Upload, output: Output::Uploaded(1 << 30) }.into(),
+        TaskStepDone { task: TASK, step: Step::Upload, output: Output::Uploaded(1 << 30) }.into(),
         ServerEntered { subject: subject(), access: GuestAccess::Export(Some(POINT)) }.into(),
         RepositoryDefined { dataset: dataset(), repository }.into(),
         StateBackedUp { dataset: dataset() }.into(),
@@ -535,9 +535,9 @@ fn machines() -> Vec<Event> {
         ServerChanged { server: SERVER, after, before, is_live: false }.into(),
         ServerEntered { subject: subject(), access: GuestAccess::Screen }.into(),
         ServerEntered { subject: subject(), access: GuestAccess::Password }.into(),
-        JobPlanned { job: JOB, steps, cause: None }.into(),
-        JobStepDone { job: JOB, step: Step::CheckHardware, output: Output::Done }.into(),
-        JobStepDone { job: JOB, step: Step::Migrate, output: Output::Cancelled(Actor::System) }.into(),
-        JobStepDone { job: JOB, step: Step::CheckArrival, output: Output::Arrived(31) }.into(),
+        TaskPlanned { task: TASK, steps, cause: None }.into(),
+        TaskStepDone { task: TASK, step: Step::CheckHardware, output: Output::Done }.into(),
+        TaskStepDone { task: TASK, step: Step::Migrate, output: Output::Cancelled(Actor::System) }.into(),
+        TaskStepDone { task: TASK, step: Step::CheckArrival, output: Output::Arrived(31) }.into(),
     ]
 }

@@ -1,7 +1,7 @@
 //! The events about what comes back: servers, customers and hosts.
 
 use log_format::event::*;
-use log_format::ids::{BatchId, ChapterNumber, Epoch, HostId, JobId, RecoveryPointId, SecretId, UserId};
+use log_format::ids::{BatchId, ChapterNumber, Epoch, HostId, TaskId, RecoveryPointId, SecretId, UserId};
 use log_format::time::Timestamp;
 
 use super::compute::{place, profile, subject};
@@ -55,12 +55,12 @@ pub(super) fn events() -> Vec<Event> {
     ];
     let purges = PurgeCause::ALL.map(|cause| ServerPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {
-        let (job, lost_since) = (Some(JobId::new([0xe2; 16])), Some(Timestamp::from_seconds(1_767_322_967)));
+        let (task, lost_since) = (Some(TaskId::new([0xe2; 16])), Some(Timestamp::from_seconds(1_767_322_967)));
         let outage =
-            ServerOutage { subject: subject(), host, cause, is_observed: true, from: AT, job, lost_since };
+            ServerOutage { subject: subject(), host, cause, is_observed: true, from: AT, task, lost_since };
         OutageEnded { outage, until: Timestamp::from_seconds(1_767_323_073), calls_cut: Some(2) }.into()
     });
-    let (job, output) = (JobId::new([0xe2; 16]), Output::UnpackedExport(541 << 20));
+    let (task, output) = (TaskId::new([0xe2; 16]), Output::UnpackedExport(541 << 20));
     [
         &others[..],
         &purges,
@@ -69,7 +69,7 @@ pub(super) fn events() -> Vec<Event> {
         &updates(),
         &encryption(),
         &closed_doors(),
-        &[JobStepDone { job, step: Step::Unpack, output }.into()],
+        &[TaskStepDone { task, step: Step::Unpack, output }.into()],
     ]
     .concat()
 }
@@ -89,14 +89,14 @@ pub(super) fn inbound_ports() -> Vec<Event> {
 
 pub(super) fn phones_way() -> Vec<Event> {
     vec![
-        JobStepDone { job: JobId::new([0xe2; 16]), step: Step::CheckService, output: Output::Reached }.into(),
+        TaskStepDone { task: TaskId::new([0xe2; 16]), step: Step::CheckService, output: Output::Reached }.into(),
     ]
 }
 
 pub(super) fn unchanged_update() -> Vec<Event> {
     let run = CommandRun { exit_code: Some(75), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
     let output = Output::Unchanged(Box::new(run));
-    vec![JobStepDone { job: JobId::new([0xe2; 16]), step: Step::RunCommand, output }.into()]
+    vec![TaskStepDone { task: TaskId::new([0xe2; 16]), step: Step::RunCommand, output }.into()]
 }
 
 fn carried_record() -> Event {
@@ -105,7 +105,7 @@ fn carried_record() -> Event {
 }
 
 fn updates() -> Vec<Event> {
-    let (batch, job, by) = (BatchId::new([0xe5; 16]), JobId::new([0xe2; 16]), Actor::System);
+    let (batch, task, by) = (BatchId::new([0xe5; 16]), TaskId::new([0xe2; 16]), Actor::System);
     let sealed = Sealed { key: SecretId::new([0xe9; 16]), bytes: vec![1, 2, 3] };
     let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(60) };
     let command = UpdateCommand {
@@ -116,15 +116,15 @@ fn updates() -> Vec<Event> {
     };
     let before = ServiceBeforeUpdate { answers: true, trunks: 1, phones: 20, fails: false };
     let run = CommandRun { exit_code: Some(100), output: Some(sealed), before, silent_at: Some(AT) };
-    let update = JobKind::Update { batch, label: "before-update-1".to_owned() };
+    let update = TaskKind::Update { batch, label: "before-update-1".to_owned() };
     let steps = vec![Step::AwaitIdleAgain, Step::RunCommand, Step::AwaitService, Step::AwaitRollback];
     vec![
         BatchOrdered { batch, work, servers: vec![subject().id], by: by.clone(), user: None, token: None }
             .into(),
         UpdateDefined { batch, command }.into(),
-        JobStarted { job, subject: Some(subject()), at: place(1), work: update, by }.into(),
-        JobPlanned { job, steps, cause: None }.into(),
-        JobStepDone { job, step: Step::RunCommand, output: Output::Ran(Box::new(run)) }.into(),
+        TaskStarted { task, subject: Some(subject()), at: place(1), work: update, by }.into(),
+        TaskPlanned { task, steps, cause: None }.into(),
+        TaskStepDone { task, step: Step::RunCommand, output: Output::Ran(Box::new(run)) }.into(),
     ]
 }
 
@@ -148,8 +148,8 @@ fn test_calls() -> Vec<Event> {
         ..TestCall::default()
     });
     let calls = [working].into_iter().chain(failed).zip(TestCallOccasion::ALL.into_iter().cycle());
-    let job = Some(JobId::new([0xe2; 16]));
-    let made = calls.map(|(call, occasion)| TestCallMade { subject: subject(), occasion, job, call }.into());
+    let task = Some(TaskId::new([0xe2; 16]));
+    let made = calls.map(|(call, occasion)| TestCallMade { subject: subject(), occasion, task, call }.into());
     settings
         .into_iter()
         .map(|setting| TestCallSet { subject: subject(), setting }.into())

@@ -23,7 +23,7 @@ use log_format::event::{
     LeasePolicy, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
     PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, ServerNetwork, ServerOption,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{HostId, TaskId, RecoveryPointId, RunId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -258,7 +258,7 @@ pub enum Report {
     /// The result of a step.
     Step {
         /// The job.
-        job: JobId,
+        task: TaskId,
         /// The step.
         step: Step,
         /// The number of earlier failed attempts at this step.
@@ -306,7 +306,7 @@ pub enum Report {
     /// given time.
     Leased(Vec<(ServerId, Timestamp)>),
     /// The leader knows that the lease which this takeover waits for has ended.
-    Lapsed(JobId),
+    Lapsed(TaskId),
     /// The leader knows that the lease of this server has ended, and its host is down.
     FailOver(ServerId),
     /// The usage of a day that is over.
@@ -316,7 +316,7 @@ pub enum Report {
     /// A fault of a host has begun, or is over.
     Fault(FaultObserved),
     /// The phones are back that this job has interrupted, or the wait for them is over.
-    PhonesBack(JobId, PhonesBack),
+    PhonesBack(TaskId, PhonesBack),
     /// The leader finds that the cluster lacks a safe default that no user has chosen against.
     FirstDefaults,
     /// How routine copies of the reporting host's servers have got on, each in this run.
@@ -353,7 +353,7 @@ pub enum Report {
         /// Why it was made.
         occasion: log_format::event::TestCallOccasion,
         /// The task that has caused it.
-        job: Option<JobId>,
+        task: Option<TaskId>,
         /// What it has found.
         call: log_format::event::TestCall,
     },
@@ -440,7 +440,7 @@ pub enum ComputeCommand {
     /// Remove a backup or a recovery point from every pool that has it.
     RemovePoint(RecoveryPointId),
     /// Undo a job that has not ended.
-    Cancel(JobId),
+    Cancel(TaskId),
     /// Add or change a schedule.
     DefineSchedule(ScheduleDefinition),
     /// Remove a schedule. For a replication job, its recovery points are removed too.

@@ -123,7 +123,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
         ComputeCommand::Batch(asked) => rules.decide_for_batch(asked),
         ComputeCommand::Certificate(asked) => rules.decide_for_certificate(asked),
-        ComputeCommand::Cancel(job) => rules.cancel(job),
+        ComputeCommand::Cancel(task) => rules.cancel(task),
         ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
         ComputeCommand::WhenIdle(server, work, seconds) => rules.when_idle(server, work, seconds),
         ComputeCommand::Drain(host, seconds) => rules.drain(host, seconds),

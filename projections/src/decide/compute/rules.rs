@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Actor, ComputeEvent, Event, JobKind, JobStarted, Leftover, LeftoversNoted, Mac, PoolRef, Privilege,
+    Actor, ComputeEvent, Event, TaskKind, TaskStarted, Leftover, LeftoversNoted, Mac, PoolRef, Privilege,
     Subject, Topic,
 };
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::ids::{HostId, TaskId, ServerId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
@@ -14,7 +14,7 @@ use super::state::{Compute, Server};
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rights, SYSTEM, Times};
 
 /// The number of running jobs at which further requests for a job are refused.
-pub(super) const MAX_OPEN_JOBS: usize = 1_024;
+pub(super) const MAX_OPEN_TASKS: usize = 1_024;
 
 /// The events that follow from a command, or why it is refused.
 pub(super) type Decided = Result<Vec<Event>, Refused>;
@@ -105,31 +105,31 @@ impl<'a> Rules<'a> {
     }
 
     /// The id of the job that starts in this log entry. An entry starts at most one job.
-    pub(super) fn new_job_id(&self) -> JobId {
-        JobId::new(self.unique_bytes(b"job"))
+    pub(super) fn new_task_id(&self) -> TaskId {
+        TaskId::new(self.unique_bytes(b"job"))
     }
 
     /// The event that starts a job. A log entry can start only one, since the job's id derives from
     /// the entry.
-    pub(super) fn job_started_event(
+    pub(super) fn task_started_event(
         &self,
         subject: Option<Subject>,
         at: PoolRef,
-        work: JobKind,
-    ) -> JobStarted {
-        JobStarted { job: self.new_job_id(), subject, at, work, by: self.actor() }
+        work: TaskKind,
+    ) -> TaskStarted {
+        TaskStarted { task: self.new_task_id(), subject, at, work, by: self.actor() }
     }
 
     /// The events that start a requested job and, if needed, list its steps. Refuses if too many
     /// jobs are running.
-    pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: JobKind) -> Decided {
-        if MAX_OPEN_JOBS <= self.compute.open.len() {
-            return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
+    pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: TaskKind) -> Decided {
+        if MAX_OPEN_TASKS <= self.compute.open.len() {
+            return Err(Refused::Full("tasks at work", MAX_OPEN_TASKS));
         }
         self.require_share_of_tasks(subject.as_ref())?;
-        let charged = self.job_charged_event(&work);
-        let started = self.job_started_event(subject, at, work);
-        let planned = self.job_planned_event(&started);
+        let charged = self.task_charged_event(&work);
+        let started = self.task_started_event(subject, at, work);
+        let planned = self.task_planned_event(&started);
         Ok([started.into()].into_iter().chain(planned).chain(charged).collect())
     }
 
@@ -139,13 +139,13 @@ impl<'a> Rules<'a> {
     }
 
     /// The events that mark volumes and snapshots for removal. It skips a removed host's disks.
-    pub(super) fn mark_for_removal(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
+    pub(super) fn mark_for_removal(&self, task: Option<TaskId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
         leftovers.retain(|leftover| {
             self.model.host_is_active(leftover.place.host).is_some() || self.compute.lies_in_image(leftover)
         });
         leftovers.sort();
         leftovers.dedup();
-        let noted = |some: &[Leftover]| LeftoversNoted { job, leftovers: some.to_vec() }.into();
+        let noted = |some: &[Leftover]| LeftoversNoted { task, leftovers: some.to_vec() }.into();
         leftovers.chunks(LeftoversNoted::MAX).map(noted).collect()
     }
 }

@@ -10,8 +10,8 @@ mod derived;
 pub(super) mod failover;
 pub(super) mod fencing;
 mod fold;
-mod fold_jobs;
-pub(super) mod job;
+mod fold_tasks;
+pub(super) mod task;
 pub(super) mod kept;
 pub(super) mod networks;
 pub(super) mod outages;
@@ -31,11 +31,11 @@ use std::time::Duration;
 use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
-    FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
+    FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, TaskKind, Leftover, LeftoverKind, Mac,
     NetworkPolicy, NetworkServices, ReachRule, CustomerDescribed, CustomerTollsSet, RecoveryPoint, Pool, PoolRef,
     PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, ServerNetwork, ServerSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, Level, RecoveryPointId, RunId, SecretId, ServerId};
+use log_format::ids::{Epoch, HostId, TaskId, Level, RecoveryPointId, RunId, SecretId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +44,7 @@ use self::capacity::Capacities;
 use self::copies::{Deleted, History, RecoveryPointFacts, RepositoryState};
 use self::defaults::EffectiveDefaults;
 use self::failover::{Drain, HostLeases};
-use self::job::{Job, Run};
+use self::task::{Task, Run};
 use self::networks::{Bridges, Routes};
 use self::customer_lists::AllLists;
 use self::routine::Routines;
@@ -322,13 +322,14 @@ pub struct Compute {
     #[serde(default)]
     pub(super) removed_servers: VecDeque<ServerId>,
     pub(super) kept: kept::Kept,
-    pub(super) jobs: BTreeMap<JobId, Job>,
+    #[serde(rename = "jobs")]
+    pub(super) tasks: BTreeMap<TaskId, Task>,
     /// The jobs that have not ended, in the order of their start.
-    pub(super) open: Vec<JobId>,
+    pub(super) open: Vec<TaskId>,
     /// The jobs that have ended, in the order of their end.
-    pub(super) ended: VecDeque<JobId>,
+    pub(super) ended: VecDeque<TaskId>,
     /// The volumes and snapshots that hosts must remove, each with the job that left it.
-    pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
+    pub(super) leftovers: BTreeMap<Leftover, Option<TaskId>>,
     /// The settings for each volume that a host has yet to keep as data left behind, under the id
     /// that its snapshot gets. They outlast the server.
     pub(super) abandoned: BTreeMap<RecoveryPointId, (ServerId, ServerSpec)>,
@@ -472,14 +473,14 @@ impl Compute {
 
     /// The state of a virtual server, as its host last reported it.
     pub fn state_of(&self, server: &Server) -> ServerPhase {
-        let mut own = self.open_jobs().filter(|job| job.server() == Some(server.id));
-        let job =
-            own.rfind(|job| job.controls_start_and_stop() || (job.changes_host() && !job.awaits_idle()));
-        match (job, &server.condition.0) {
-            (Some(job), _) if job.creates_server() => ServerPhase::Creating,
-            (Some(job), _) if job.changes_host() => ServerPhase::Moving,
-            (Some(job), _) if job.work == JobKind::Delete => ServerPhase::Deleting,
-            (Some(job), Condition::Running(_)) if job.step() == Some(Step::Stop) => ServerPhase::Stopping,
+        let mut own = self.open_tasks().filter(|task| task.server() == Some(server.id));
+        let task =
+            own.rfind(|task| task.controls_start_and_stop() || (task.changes_host() && !task.awaits_idle()));
+        match (task, &server.condition.0) {
+            (Some(task), _) if task.creates_server() => ServerPhase::Creating,
+            (Some(task), _) if task.changes_host() => ServerPhase::Moving,
+            (Some(task), _) if task.work == TaskKind::Delete => ServerPhase::Deleting,
+            (Some(task), Condition::Running(_)) if task.step() == Some(Step::Stop) => ServerPhase::Stopping,
             (Some(_), _) if server.is_on => ServerPhase::Starting,
             (Some(_), _) => ServerPhase::Stopped,
             (None, Condition::Failed(_)) if server.is_reconciled => ServerPhase::Failed,
@@ -491,44 +492,44 @@ impl Compute {
     }
 
     /// Finds a job by its id.
-    pub fn job(&self, id: JobId) -> Option<&Job> {
-        self.jobs.get(&id)
+    pub fn task(&self, id: TaskId) -> Option<&Task> {
+        self.tasks.get(&id)
     }
 
     /// The jobs that have not ended, in the order of their start.
-    pub fn open_jobs(&self) -> impl DoubleEndedIterator<Item = &Job> {
-        self.open.iter().filter_map(|id| self.job(*id))
+    pub fn open_tasks(&self) -> impl DoubleEndedIterator<Item = &Task> {
+        self.open.iter().filter_map(|id| self.task(*id))
     }
 
     /// All jobs: first the running ones, then the ended ones, each group the newest first.
-    pub fn jobs(&self) -> impl Iterator<Item = &Job> {
-        self.open_jobs().rev().chain(self.ended.iter().rev().filter_map(|id| self.job(*id)))
+    pub fn tasks(&self) -> impl Iterator<Item = &Task> {
+        self.open_tasks().rev().chain(self.ended.iter().rev().filter_map(|id| self.task(*id)))
     }
 
     /// The newest job that was to give a server another host, however it has ended.
-    pub fn last_move_of(&self, server: ServerId) -> Option<&Job> {
-        self.jobs().find(|job| job.server() == Some(server) && job.changes_host())
+    pub fn last_move_of(&self, server: ServerId) -> Option<&Task> {
+        self.tasks().find(|task| task.server() == Some(server) && task.changes_host())
     }
 
     /// The jobs that stop a server at its next moment without a call.
-    pub(super) fn waiting_stops(&self, server: ServerId) -> impl Iterator<Item = &Job> {
-        self.open_jobs().filter(move |job| job.server() == Some(server) && matches!(job.work, JobKind::Stop { .. }))
+    pub(super) fn waiting_stops(&self, server: ServerId) -> impl Iterator<Item = &Task> {
+        self.open_tasks().filter(move |task| task.server() == Some(server) && matches!(task.work, TaskKind::Stop { .. }))
     }
 
     /// The volumes and snapshots that hosts have to remove, each with the job that left it.
-    pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<JobId>)> {
-        self.leftovers.iter().map(|(leftover, job)| (leftover, *job))
+    pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<TaskId>)> {
+        self.leftovers.iter().map(|(leftover, task)| (leftover, *task))
     }
 
     /// The host that has to remove an old volume of a job's server before the job can go on. The
     /// job's transfer would show that host a later epoch, after which it refuses the removal.
-    pub fn host_with_blocking_leftover(&self, job: &Job) -> Option<HostId> {
-        let other = match (&job.work, job.step()) {
-            (JobKind::Rollback { from, .. }, Some(Step::Send)) => from,
-            _ if job.is_failback_to_another_host() => &job.at,
-            _ => job.work.target()?,
+    pub fn host_with_blocking_leftover(&self, task: &Task) -> Option<HostId> {
+        let other = match (&task.work, task.step()) {
+            (TaskKind::Rollback { from, .. }, Some(Step::Send)) => from,
+            _ if task.is_failback_to_another_host() => &task.at,
+            _ => task.work.target()?,
         };
-        let (server, host) = (job.server()?, other.host);
+        let (server, host) = (task.server()?, other.host);
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.server, leftover.place.host) == (server, host)
                 && !matches!(leftover.remains, LeftoverKind::Snapshot(_) | LeftoverKind::Image(..))
@@ -594,19 +595,19 @@ impl Compute {
     /// The ids of the keys that decrypt the root passwords of running jobs, and the secrets of
     /// repositories and sites.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
-        let key = |job: &Job| {
-            if let JobKind::Create { password: Some(sealed), .. } = &job.work {
+        let key = |task: &Task| {
+            if let TaskKind::Create { password: Some(sealed), .. } = &task.work {
                 Some(sealed.key)
-            } else if let JobKind::MakePool { site: PoolSite::Ceph(ceph), .. } = &job.work {
+            } else if let TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. } = &task.work {
                 Some(ceph.1.key)
             } else {
                 None
             }
         };
-        let of_setups = self.open_jobs().filter_map(|job| Some(job.setup.as_ref()?.key));
+        let of_setups = self.open_tasks().filter_map(|task| Some(task.setup.as_ref()?.key));
         let of_repositories = self.repositories.values().map(|state| state.repository.secrets.key);
         let of_sites = self.sites().map(|state| state.site.key.key);
-        self.open_jobs()
+        self.open_tasks()
             .filter_map(key)
             .chain(of_setups)
             .chain(self.keys_of_updates())

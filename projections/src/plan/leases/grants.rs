@@ -9,7 +9,7 @@ use log_format::event::{FenceStage, Leftover, LeftoverKind, Step};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Job, Server};
+use crate::decide::{Compute, Task, Server};
 
 /// What happens to the lease of each server of a host.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ impl Lists {
         #[cfg(bug = "long_lease_outlives_terms")]
         let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
         for server in compute.servers().filter(|server| server.place.host == host) {
-            if compute.takeover_of(server).is_some_and(Job::ends_lease) {
+            if compute.takeover_of(server).is_some_and(Task::ends_lease) {
                 lists.revoked.extend((may_have_longer && !compute.is_armed(server.id)).then_some(server.id));
                 continue;
             } else if seconds == 0 || !compute.is_leased(server) {
@@ -57,9 +57,9 @@ impl Lists {
             lists.staged.extend(changing.map(|fence| (server.id, fence.since)));
         }
         // A machine that arrives live has a lease here before this host owns it.
-        let arriving = || compute.open_jobs().filter(|job| job.may_have_arrived() && job.host() == host);
-        for (job, server) in arriving().filter_map(|job| Some((job, compute.server(job.server()?)?))) {
-            match job.step() {
+        let arriving = || compute.open_tasks().filter(|task| task.may_have_arrived() && task.host() == host);
+        for (task, server) in arriving().filter_map(|task| Some((task, compute.server(task.server()?)?))) {
+            match task.step() {
                 _ if seconds == 0 => lists.free.push(server.id),
                 Some(Step::Migrate) => lists.renewed.push((server.id, server.profile.grace_seconds)),
                 _ => lists.revoked.push(server.id),
@@ -74,7 +74,7 @@ impl Lists {
         let has_left = |server: &&Server| {
             server.former_place.as_ref().is_some_and(|place| place.host == host)
                 && left().all(|left| left.server != server.id)
-                && arriving().all(|job| job.server() != Some(server.id))
+                && arriving().all(|task| task.server() != Some(server.id))
         };
         lists.free.extend(compute.servers().filter(has_left).map(|server| server.id));
         lists

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{JobKind, Output, Step};
+use log_format::event::{TaskKind, Output, Step};
 use log_format::ids::{HostId, ServerId};
 
 use super::HostContext;
-use crate::decide::{Compute, Job, Server};
+use crate::decide::{Compute, Task, Server};
 
 /// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
 const MAX_SECONDS: u32 = 600;
@@ -80,14 +80,14 @@ impl Promises {
     }
 
     /// Until when a takeover that has outwaited its source must not go on.
-    pub(in crate::plan) fn binding_until(&self, compute: &Compute, job: &Job) -> Option<Duration> {
+    pub(in crate::plan) fn binding_until(&self, compute: &Compute, task: &Task) -> Option<Duration> {
         #[cfg(bug = "promise_forgotten")]
         if log_format::planted::is_on("promise_forgotten") {
             return None;
         }
-        let has_outwaited = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
-            && job.output_of(Step::Stop) == Some(&Output::Lapsed);
-        let server = compute.server(job.server()?).filter(|_| has_outwaited)?;
+        let has_outwaited = matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
+            && task.output_of(Step::Stop) == Some(&Output::Lapsed);
+        let server = compute.server(task.server()?).filter(|_| has_outwaited)?;
         let wait = compute.wait_after_renewal(server);
         let inherited = self.started + wait;
         (!wait.is_zero()).then(|| self.until.get(&server.id).map_or(inherited, |own| inherited.max(*own)))

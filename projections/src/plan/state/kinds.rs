@@ -224,14 +224,14 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::DiallingLearned
         | Kind::TollsAllowed
         | Kind::CallBaselineLearned => BackupRule::Not("it is about a lost server, and a restored one is another"),
-        Kind::JobStarted
-        | Kind::JobStepDone
-        | Kind::JobStepFailed
-        | Kind::JobHandedOver
-        | Kind::JobEnded
-        | Kind::JobPlanned
-        | Kind::JobDeadlineSet
-        | Kind::JobCharged
+        Kind::TaskStarted
+        | Kind::TaskStepDone
+        | Kind::TaskStepFailed
+        | Kind::TaskHandedOver
+        | Kind::TaskEnded
+        | Kind::TaskPlanned
+        | Kind::TaskDeadlineSet
+        | Kind::TaskCharged
         | Kind::GuestSetupSealed
         | Kind::PhonesCounted
         | Kind::RunClaimed

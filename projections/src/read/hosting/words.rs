@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use log_format::event::{Actor, Filtered, JobOutcome, Problem, SnapshotPurpose, Text};
+use log_format::event::{Actor, Filtered, TaskOutcome, Problem, SnapshotPurpose, Text};
 use log_format::ids::HostId;
 use log_format::time::format_seconds;
 
 use super::Hosting;
-use crate::decide::{Dependence, DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Server};
+use crate::decide::{Dependence, DrainState, FailoverHold, Task, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Server};
 
 impl<'a> Hosting<'a> {
     /// Why a server does not fail over by itself.
@@ -44,8 +44,8 @@ impl<'a> Hosting<'a> {
     /// The problem of a server's newest failed failover since its host went down.
     fn failed_failover(self, server: &Server) -> Option<&'a Problem> {
         let (_, since) = self.compute.outage_of(server)?;
-        let job = self.compute.failed_failover(server.id).filter(|job| since <= job.started_at)?;
-        if let Some((_, JobOutcome::Failed(problem))) = &job.end { Some(problem) } else { None }
+        let task = self.compute.failed_failover(server.id).filter(|task| since <= task.started_at)?;
+        if let Some((_, TaskOutcome::Failed(problem))) = &task.end { Some(problem) } else { None }
     }
 
     /// What a server's protection lacks.
@@ -129,10 +129,10 @@ impl<'a> Hosting<'a> {
 
     /// Why a server does not leave a drained host, or does not return to it.
     pub fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
-        let ending = |job: Option<&Job>| match job.and_then(|job| job.end.as_ref()) {
-            Some((_, JobOutcome::Failed(problem))) => format!("its move failed: {}", problem.detail),
-            Some((_, JobOutcome::Cancelled(by))) => format!("its move was cancelled by {}", actor_name(by)),
-            Some((_, JobOutcome::Completed)) => "it was moved again afterwards".to_owned(),
+        let ending = |task: Option<&Task>| match task.and_then(|task| task.end.as_ref()) {
+            Some((_, TaskOutcome::Failed(problem))) => format!("its move failed: {}", problem.detail),
+            Some((_, TaskOutcome::Cancelled(by))) => format!("its move was cancelled by {}", actor_name(by)),
+            Some((_, TaskOutcome::Completed)) => "it was moved again afterwards".to_owned(),
             None => "its move failed".to_owned(),
         };
         let name = self.host_name(host);
@@ -142,7 +142,7 @@ impl<'a> Hosting<'a> {
                 Some("no other host has the memory, the kind of pool and the networks for it".to_owned())
             }
             DrainState::NoRoom => Some(format!("host {name} has no room for it, or a host does not answer")),
-            DrainState::Failed(job) => Some(ending(job)),
+            DrainState::Failed(task) => Some(ending(task)),
             DrainState::Queued | DrainState::Moving(_) | DrainState::Done => None,
         }
     }

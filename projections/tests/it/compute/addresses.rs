@@ -66,7 +66,7 @@ fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
 
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
-    let point = cluster.job().point();
+    let point = cluster.task().point();
     let restore = |name: &str| ComputeCommand::Restore {
         with_trunks: false,
         point,

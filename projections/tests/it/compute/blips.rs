@@ -4,12 +4,12 @@ use super::*;
 
 impl Cluster {
     /// Begins the failover of `pbx`, and brings it to the wait for the lease.
-    fn suspect_its_host(&mut self) -> JobId {
+    fn suspect_its_host(&mut self) -> TaskId {
         self.order(CommandBody::MarkHostInactive { host: ONE, last_heard: self.world.now });
         self.world.pass(5);
         assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
         self.work_until(Some(Step::Stop));
-        self.job().id
+        self.task().id
     }
 
     fn hear_its_host_again(&mut self) {
@@ -19,8 +19,8 @@ impl Cluster {
         assert!(self.state().takeover_of(self.server("pbx")).is_none());
     }
 
-    fn outcome_of(&self, job: JobId) -> Option<&str> {
-        self.state().job(job).unwrap().end.as_ref().map(|(_, outcome)| outcome.name())
+    fn outcome_of(&self, task: TaskId) -> Option<&str> {
+        self.state().task(task).unwrap().end.as_ref().map(|(_, outcome)| outcome.name())
     }
 }
 
@@ -31,7 +31,7 @@ fn running() -> Cluster {
 }
 
 /// A cluster for each kind of task, with that task at work.
-fn with_each_task() -> impl Iterator<Item = (Cluster, JobId)> {
+fn with_each_task() -> impl Iterator<Item = (Cluster, TaskId)> {
     let commands: [fn(ServerId) -> ComputeCommand; 6] = [
         ComputeCommand::Replicate,
         ComputeCommand::Restart,
@@ -55,7 +55,7 @@ fn a_task_stands_still_during_a_failover_and_goes_on_if_that_is_cancelled() {
         assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
         cluster.hear_its_host_again();
         cluster.work_on(task, None);
-        assert_eq!(cluster.outcome_of(task), Some("completed"), "{:?}", cluster.state().job(task));
+        assert_eq!(cluster.outcome_of(task), Some("completed"), "{:?}", cluster.state().task(task));
     }
 }
 
@@ -67,7 +67,7 @@ fn a_task_ends_when_the_failover_is_certain_and_leaves_its_epoch_and_volume_alon
         cluster.report(THREE, Report::Lapsed(failover));
         assert_eq!(cluster.outcome_of(task), Some("cancelled"));
         assert_eq!(cluster.server("pbx").epoch, epoch);
-        assert_eq!(cluster.state().host_with_blocking_leftover(cluster.state().job(failover).unwrap()), None);
+        assert_eq!(cluster.state().host_with_blocking_leftover(cluster.state().task(failover).unwrap()), None);
         cluster.work_on(failover, None);
         assert_eq!(cluster.server("pbx").place.host, TWO);
     }
@@ -78,7 +78,7 @@ fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
     let mut cluster = running();
     cluster.grant(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Move(Some(TWO)), 1));
     cluster.work_until(Some(Step::AwaitIdle));
-    let task = cluster.job().id;
+    let task = cluster.task().id;
     cluster.suspect_its_host();
     assert_eq!(cluster.start_due()[0].step(), Some(Step::AwaitIdle));
     cluster.hear_its_host_again();
@@ -98,8 +98,8 @@ fn a_rollback_that_is_fetching_its_data_waits_too() {
         let place = cluster.server("pbx").place.clone();
         cluster.report(ONE, Report::Lost { server: cluster.pbx, pool: place.pool, points: vec![point] });
         cluster.grant(ComputeCommand::Rollback(point));
-        let task = cluster.job().id;
-        assert_eq!(cluster.job().step(), Some(Step::Send));
+        let task = cluster.task().id;
+        assert_eq!(cluster.task().step(), Some(Step::Send));
         let failover = cluster.suspect_its_host();
         assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
         if is_cancelled {
@@ -123,13 +123,13 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
     let mut cluster = running();
     cluster.update(0);
     cluster.work_until(Some(Step::RunCommand));
-    let task = cluster.job().id;
+    let task = cluster.task().id;
     cluster.suspect_its_host();
     let run = CommandRun { exit_code: Some(0), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
     assert_ne!(cluster.answer_for(task, Ok(Output::Ran(Box::new(run)))), []);
     cluster.hear_its_host_again();
     cluster.work_on(task, None);
-    assert!(cluster.start_due().iter().all(|job| job.run().is_some()));
+    assert!(cluster.start_due().iter().all(|task| task.run().is_some()));
     assert_eq!(cluster.outcome_of(task), Some("completed"));
 }
 
@@ -138,7 +138,7 @@ fn a_step_is_repeated_that_was_sent_in_the_epoch_before_the_failover() {
     for (has_failover, outcome) in [(true, None), (false, Some("failed"))] {
         let mut cluster = running();
         cluster.grant(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
-        let task = cluster.job().id;
+        let task = cluster.task().id;
         if has_failover {
             cluster.suspect_its_host();
             cluster.hear_its_host_again();

@@ -67,7 +67,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     let mut cluster = Cluster::new();
     cluster.see(&[Other, Missing, Other]);
     cluster.replicate();
-    let point = cluster.job().point();
+    let point = cluster.task().point();
     let restore =
         |nic| ComputeCommand::Restore { with_trunks: false, point, name: Some("copy".to_owned()), nic };
     for command in [

@@ -11,7 +11,7 @@ use super::*;
 
 const SERVER: ServerId = ServerId::new([1; 16]);
 const POINT: RecoveryPointId = RecoveryPointId::new([2; 16]);
-const JOB: JobId = JobId::new([3; 16]);
+const TASK: TaskId = TaskId::new([3; 16]);
 /// Forms that only keep their position, and so have no sample.
 const RETIRED_COMMANDS: usize = 1;
 const RETIRED_REMOTE_COMMANDS: usize = 1;
@@ -36,7 +36,7 @@ fn reports() -> Vec<Report> {
     vec![
         Report::Capabilities(Some(capabilities()), 20),
         Report::Condition { server: SERVER, generation: 3, condition: Condition::Running(Some(mac(9))) },
-        Report::Step { job: JOB, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
+        Report::Step { task: TASK, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
         Report::Cleared { leftover: leftover.clone(), is_kept: true },
         Report::Due,
         Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
@@ -57,7 +57,7 @@ fn reports() -> Vec<Report> {
         ),
         Report::Waive(vec![SERVER]),
         Report::Leased(vec![(SERVER, Timestamp::from_seconds(1))]),
-        Report::Lapsed(JOB),
+        Report::Lapsed(TASK),
         Report::FailOver(SERVER),
         Report::Usage(UsageReport {
             host: TWO,
@@ -73,7 +73,7 @@ fn reports() -> Vec<Report> {
         Report::VolumeSize(SERVER, 1 << 30),
         Report::Fault(FaultObserved { host: TWO, fault: HostFault::Uplink(text("lan")), seconds: Some(0) }),
         Report::PhonesBack(
-            JobId::new([7; 16]),
+            TaskId::new([7; 16]),
             PhonesBack {
                 phones: 4,
                 back: 2,
@@ -103,7 +103,7 @@ fn reports() -> Vec<Report> {
 
 fn failed_test_call() -> Report {
     let occasion = TestCallOccasion::Update;
-    Report::TestCall { server: SERVER, occasion, job: Some(JOB), call: test_calls::REFUSED }
+    Report::TestCall { server: SERVER, occasion, task: Some(TASK), call: test_calls::REFUSED }
 }
 
 fn new_server() -> NewServer {
@@ -168,7 +168,7 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         ComputeCommand::RestoreTestOnHost(SERVER, TWO),
         ComputeCommand::RestoreTest(POINT),
         ComputeCommand::RemovePoint(POINT),
-        ComputeCommand::Cancel(JOB),
+        ComputeCommand::Cancel(TASK),
         ComputeCommand::add_schedule(geo(2)),
         ComputeCommand::change_schedule(geo(3)),
         ComputeCommand::RemoveSchedule(text("geo")),

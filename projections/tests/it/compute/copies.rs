@@ -185,8 +185,8 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
         ["far", "geo"].iter().for_each(|name| drop(cluster.grant(ComputeCommand::Run((*name).to_owned()))));
         let (mut most_sent, mut most_received, mut most_open) = (0, 0, 0);
         while let open @ [oldest, ..] = &cluster.start_due()[..] {
-            let received = |host| open.iter().filter(|job| job.work.target().unwrap().host == host).count();
-            most_sent = most_sent.max(open.iter().filter(|job| job.at.host == ONE).count());
+            let received = |host| open.iter().filter(|task| task.work.target().unwrap().host == host).count();
+            most_sent = most_sent.max(open.iter().filter(|task| task.at.host == ONE).count());
             most_received = most_received.max(received(TWO)).max(received(four));
             most_open = most_open.max(open.len());
             cluster.work_on(oldest.id, None);
@@ -209,13 +209,13 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
 }
 
 #[test]
-fn a_point_goes_only_when_a_newer_one_is_whole_and_no_job_holds_it() {
+fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::add_schedule(geo(3)));
     let mut made = Vec::new();
     for _ in 0..4 {
         cluster.run("geo");
-        made.push(cluster.job().point());
+        made.push(cluster.task().point());
     }
     assert_eq!((cluster.points(TWO), cluster.points(ONE)), (made[1..].to_vec(), made[2..].to_vec()));
     cluster.grant(ComputeCommand::change_schedule(geo(1)));
@@ -258,8 +258,8 @@ fn a_checked_dataset_tries_each_new_backup() {
     backups(last(1), true).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
     assert_eq!(
-        (cluster.job().work, cluster.job().host()),
-        (JobKind::RestoreTest { point: cluster.points(THREE)[0] }, THREE)
+        (cluster.task().work, cluster.task().host()),
+        (TaskKind::RestoreTest { point: cluster.points(THREE)[0] }, THREE)
     );
     cluster.work_until(None);
     assert!(cluster.server("pbx").replica_tested_at.is_some());

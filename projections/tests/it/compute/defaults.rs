@@ -34,8 +34,8 @@ impl Cluster {
         for name in Vec::from_iter(self.state().servers().map(|server| server.profile.name.clone())) {
             self.observe(&name, Condition::Running(None));
         }
-        while let Some(job) = self.start_due().first() {
-            self.work_on(job.id, None);
+        while let Some(task) = self.start_due().first() {
+            self.work_on(task.id, None);
         }
         self.finish_routines(RoutineResult::Unchanged);
     }
@@ -136,7 +136,7 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
         let mut cluster = Cluster::safe();
         let expect_changes_for = |cluster: &mut Cluster, host| {
             cluster.work_until(Some(Step::Send));
-            let transfer = transfer_request(cluster.state(), &cluster.job()).unwrap();
+            let transfer = transfer_request(cluster.state(), &cluster.task()).unwrap();
             assert_eq!((transfer.to_host, transfer.expected_base.is_some()), (host, true));
             cluster.work_until(None);
         };

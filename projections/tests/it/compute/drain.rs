@@ -10,7 +10,7 @@ impl Cluster {
             let state = match state {
                 DrainState::Queued => "queued",
                 DrainState::NoRoom => "no room",
-                DrainState::Moving(job) if job.awaits_idle() => "waiting",
+                DrainState::Moving(task) if task.awaits_idle() => "waiting",
                 DrainState::Moving(_) => "moving",
                 DrainState::Failed(_) => "failed",
                 DrainState::Done => "done",
@@ -22,9 +22,9 @@ impl Cluster {
 
     /// Does all moves and copies that are due.
     fn finish_moves(&mut self) {
-        while let Some(job) = self.start_due().pop() {
-            self.work_on(job.id, None);
-            self.clean(job.at.host);
+        while let Some(task) = self.start_due().pop() {
+            self.work_on(task.id, None);
+            self.clean(task.at.host);
         }
     }
 
@@ -122,7 +122,7 @@ fn a_second_drain_gives_the_waiting_moves_its_deadline() {
     assert_eq!(cluster.due(), []);
     cluster.grant(ComputeCommand::Drain(ONE, 0));
     cluster.due();
-    assert_eq!(cluster.job().output_of(Step::AwaitIdle), Some(&Output::Overdue));
+    assert_eq!(cluster.task().output_of(Step::AwaitIdle), Some(&Output::Overdue));
     assert_eq!(cluster.progress(), ["pbx moving"]);
 }
 
@@ -130,7 +130,7 @@ fn a_second_drain_gives_the_waiting_moves_its_deadline() {
 fn an_undrain_cancels_the_moves_that_have_stopped_nothing() {
     let mut cluster = Cluster::draining();
     cluster.grant(ComputeCommand::Undrain(ONE, 600));
-    assert!(matches!(cluster.job().end, Some((_, JobOutcome::Cancelled(_)))));
+    assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Cancelled(_)))));
     assert_eq!((cluster.due(), cluster.server("pbx").place.host), (vec![], ONE));
 }
 

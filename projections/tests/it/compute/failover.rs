@@ -34,8 +34,8 @@ fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
     cluster.run("geo");
     assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), [], "its host answers");
     cluster.fail_over();
-    assert!(cluster.job().is_failover());
-    assert_eq!(cluster.job().source_point(), cluster.points(TWO).pop());
+    assert!(cluster.task().is_failover());
+    assert_eq!(cluster.task().source_point(), cluster.points(TWO).pop());
     assert_eq!((cluster.server("pbx").place.host, cluster.failover("pbx")), (TWO, None));
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
@@ -82,7 +82,7 @@ fn a_server_that_is_on_its_way_books_the_memory_of_its_target() {
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
     assert_ne!(cluster.report(THREE, Report::FailOver(big)), []);
     cluster.expect_hold(FailoverHold::NoRoom);
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
 }
 

@@ -70,7 +70,7 @@ fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.failovers(), [], "the host is heard, so only the target can count the lease");
-    assert!(cluster.job().is_failover() && cluster.state().may_lapse(&cluster.job()));
+    assert!(cluster.task().is_failover() && cluster.state().may_lapse(&cluster.task()));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
     cluster.world.pass(8);
     assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
-    assert!(matches!(cluster.job().work, JobKind::Move { .. }));
+    assert!(matches!(cluster.task().work, TaskKind::Move { .. }));
     assert_eq!(cluster.failovers(), []);
     cluster.work_until(None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
@@ -146,7 +146,7 @@ fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
     assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::NoTarget)));
     cluster.note_fault(TWO, pool, false);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
-    assert!(cluster.job().is_failover());
+    assert!(cluster.task().is_failover());
 }
 
 #[test]

@@ -20,7 +20,7 @@ impl Cluster {
         assert!(self.state().may_be_due(self.world.now));
         assert_eq!(self.start_due().len(), 1);
         self.work_until(Some(Step::Send));
-        let transfer = transfer_request(self.state(), &self.job()).unwrap();
+        let transfer = transfer_request(self.state(), &self.task()).unwrap();
         (transfer.to_host, transfer.expected_base)
     }
 
@@ -42,7 +42,7 @@ fn base_for(host: HostId) -> SnapshotPurpose {
 #[test]
 fn another_host_stands_in_until_the_former_one_returns_and_gets_only_the_changes() {
     let mut cluster = Cluster::protected(Automatic);
-    let common = cluster.job().point();
+    let common = cluster.task().point();
     cluster.fail_over();
     assert_eq!(cluster.start_copy(), (THREE, None));
     cluster.work_until(None);
@@ -65,7 +65,7 @@ fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stal
     cluster.revive(ONE);
     cluster.finish_runs();
     cluster.complete(ComputeCommand::Move(cluster.pbx, None));
-    let common = cluster.job().last_point();
+    let common = cluster.task().last_point();
     cluster.clean(TWO);
     assert_eq!(cluster.start_copy(), (TWO, Some(common)));
     cluster.work_until(None);
@@ -134,7 +134,7 @@ fn a_paused_job_follows_only_when_it_is_run() {
     cluster.run("geo");
     assert_eq!(
         cluster.state().best_recovery(cluster.server("pbx")).and_then(|at| at.point).map(|point| point.id),
-        Some(cluster.job().point())
+        Some(cluster.task().point())
     );
     assert_eq!(cluster.targets(), [ONE]);
 }

@@ -20,7 +20,7 @@ impl Cluster {
 }
 
 #[test]
-fn a_server_runs_on_while_its_job_waits_and_is_started_again_if_it_crashes() {
+fn a_server_runs_on_while_its_task_waits_and_is_started_again_if_it_crashes() {
     for work in ALL_WORK {
         let mut cluster = Cluster::awaiting(work);
         cluster.clean(ONE);
@@ -36,10 +36,10 @@ fn a_server_runs_on_while_its_job_waits_and_is_started_again_if_it_crashes() {
 #[test]
 fn a_move_copies_ahead_and_stops_the_server_right_after_the_wait() {
     let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
-    assert_eq!(cluster.job().transfers().count(), 2);
+    assert_eq!(cluster.task().transfers().count(), 2);
     let epoch = cluster.server("pbx").epoch;
     cluster.answer(Ok(Output::Done));
-    assert_eq!((cluster.job().step(), cluster.server("pbx").epoch), (Some(Step::Stop), epoch.next()));
+    assert_eq!((cluster.task().step(), cluster.server("pbx").epoch), (Some(Step::Stop), epoch.next()));
     cluster.work_until(None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
 }
@@ -53,9 +53,9 @@ fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_
 
     let mut cluster = Cluster::awaiting(IdleWork::Restart);
     cluster.answer(Ok(Output::Done));
-    assert_eq!(cluster.job().step(), Some(Step::Stop));
+    assert_eq!(cluster.task().step(), Some(Step::Stop));
     cluster.refuse(
-        ComputeCommand::Cancel(cluster.job().id),
+        ComputeCommand::Cancel(cluster.task().id),
         "cannot_cancel",
         "is stopping the server already",
     );
@@ -71,7 +71,7 @@ fn the_work_goes_on_at_its_deadline_and_not_before() {
         assert_eq!(cluster.due(), [], "{work:?}");
         cluster.world.pass(2);
         cluster.due();
-        assert_eq!(cluster.job().output_of(Step::AwaitIdle), Some(&Output::Overdue), "{work:?}");
+        assert_eq!(cluster.task().output_of(Step::AwaitIdle), Some(&Output::Overdue), "{work:?}");
     }
 }
 
@@ -79,7 +79,7 @@ fn the_work_goes_on_at_its_deadline_and_not_before() {
 fn a_cancelled_wait_leaves_the_server_as_it_was() {
     for work in ALL_WORK {
         let mut cluster = Cluster::awaiting(work);
-        cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+        cluster.grant(ComputeCommand::Cancel(cluster.task().id));
         cluster.world.pass(601);
         assert_eq!(cluster.due(), [], "{work:?}");
         assert!(cluster.server("pbx").is_on && cluster.server("pbx").place.host == ONE, "{work:?}");
@@ -113,8 +113,8 @@ fn a_restart_cancels_a_stop_or_a_restart_that_waits() {
     for work in [IdleWork::Stop(None), IdleWork::Restart] {
         let mut cluster = Cluster::awaiting(work);
         cluster.grant(ComputeCommand::Restart(cluster.pbx));
-        assert_eq!(Vec::from_iter(cluster.state().open_jobs().map(|job| &job.work)), [&JobKind::Restart]);
-        assert_eq!(cluster.job().deadline, None);
+        assert_eq!(Vec::from_iter(cluster.state().open_tasks().map(|task| &task.work)), [&TaskKind::Restart]);
+        assert_eq!(cluster.task().deadline, None);
     }
 }
 
@@ -125,7 +125,7 @@ fn a_wait_does_not_hold_up_a_failover() {
         cluster.wait_for_idle(work);
         cluster.fail_over();
         assert_eq!(
-            (cluster.server("pbx").place.host, cluster.state().open_jobs().count()),
+            (cluster.server("pbx").place.host, cluster.state().open_tasks().count()),
             (TWO, 0),
             "{work:?}"
         );
@@ -168,11 +168,11 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
 #[test]
 fn a_move_at_once_replaces_one_that_waits_and_a_second_waiting_one_is_refused() {
     let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
-    let waiting = cluster.job().clone();
+    let waiting = cluster.task().clone();
     cluster.refuse(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Move(Some(TWO)), 60), "vps_busy", "pbx");
     cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
-    let task = cluster.job().clone();
-    assert_eq!(cluster.state().open_jobs().count(), 1);
+    let task = cluster.task().clone();
+    assert_eq!(cluster.state().open_tasks().count(), 1);
     assert!(waiting.epoch < task.epoch && !task.steps().contains(&Step::AwaitIdle));
     cluster.clean(TWO);
     cluster.work_on(task.id, None);

@@ -40,9 +40,9 @@ fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further(
     cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT), [], "the target is being checked");
-    assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.job().id)), []);
+    assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     cluster.work_until(Some(Step::Stop));
-    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::Lapsed(cluster.job().id));
+    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::Lapsed(cluster.task().id));
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn a_message_of_the_source_or_an_election_starts_the_wait_again() {
     let (mut cluster, mut lapses, later) = (Cluster::protected(Manual), heard(), HEARD * 2);
     cluster.lose(ONE);
     cluster.take_over(false);
-    let lapsed = Report::Lapsed(cluster.job().id);
+    let lapsed = Report::Lapsed(cluster.task().id);
     cluster.expect_at(&lapses, later, later + WAIT, lapsed.clone());
     cluster.expect_at(&Lapses::default(), later, later + WAIT, lapsed.clone());
     lapses.heard(ONE, later);
@@ -76,7 +76,7 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     let reports = cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT);
     assert_eq!(reports, [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver));
     reports.into_iter().for_each(|report| drop(cluster.report(THREE, report)));
-    assert_eq!(cluster.state().open_jobs().count(), 4, "they run side by side");
+    assert_eq!(cluster.state().open_tasks().count(), 4, "they run side by side");
 }
 
 #[test]
@@ -144,6 +144,6 @@ fn the_takeover_of_a_server_without_a_lease_never_lapses() {
     cluster.take_over(false);
     cluster.lose(ONE);
     assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD * 99), []);
-    assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.job().id)), []);
+    assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     assert_eq!(cluster.actions(TWO), []);
 }

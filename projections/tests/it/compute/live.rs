@@ -74,7 +74,7 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
     cluster.grant(ComputeCommand::MoveLive(server, TWO));
     cluster.work_until(Some(Step::CheckHardware));
     cluster.answer(misfit());
-    let Some((_, JobOutcome::Failed(problem))) = cluster.job().end else { panic!("it goes on") };
+    let Some((_, TaskOutcome::Failed(problem))) = cluster.task().end else { panic!("it goes on") };
     assert!(problem.detail.contains("without --live") && problem.detail.contains("avx2"), "{problem}");
 }
 
@@ -82,12 +82,12 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
 fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
     let (mut cluster, server) = with_machine();
     cluster.grant(ComputeCommand::Drain(ONE, 600));
-    let job = cluster.start_due().into_iter().find(|job| job.server() == Some(server)).unwrap().id;
-    cluster.work_on(job, Some(Step::CheckHardware));
-    cluster.answer_for(job, misfit());
-    cluster.work_on(job, Some(Step::AwaitIdle));
-    assert!(cluster.state().job(job).unwrap().awaits_idle());
-    cluster.work_on(job, None);
+    let task = cluster.start_due().into_iter().find(|task| task.server() == Some(server)).unwrap().id;
+    cluster.work_on(task, Some(Step::CheckHardware));
+    cluster.answer_for(task, misfit());
+    cluster.work_on(task, Some(Step::AwaitIdle));
+    assert!(cluster.state().task(task).unwrap().awaits_idle());
+    cluster.work_on(task, None);
     assert_ne!(cluster.server("vm").place.host, ONE);
 }
 
@@ -95,11 +95,11 @@ fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
 fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_not_fit() {
     let (mut cluster, server) = with_machine();
     cluster.grant(ComputeCommand::WhenIdle(server, IdleWork::Move(Some(TWO)), 600));
-    assert!(cluster.job().is_live());
+    assert!(cluster.task().is_live());
     cluster.work_until(Some(Step::CheckHardware));
     cluster.answer(misfit());
     cluster.work_until(Some(Step::AwaitIdle));
-    assert!(cluster.job().awaits_idle());
+    assert!(cluster.task().awaits_idle());
 }
 
 #[test]
@@ -107,11 +107,11 @@ fn a_cancelled_move_ends_as_its_target_says() {
     for (answer, host, outcome) in [(Output::Done, ONE, "cancelled"), (Output::Arrived(30), TWO, "completed")]
     {
         let (mut cluster, _) = migrating();
-        cluster.grant(ComputeCommand::Cancel(cluster.job().id));
-        assert_eq!(cluster.job().step(), Some(Step::CheckArrival));
+        cluster.grant(ComputeCommand::Cancel(cluster.task().id));
+        assert_eq!(cluster.task().step(), Some(Step::CheckArrival));
         cluster.answer(Ok(answer));
         cluster.work_until(None);
-        assert_eq!((cluster.server("vm").place.host, cluster.job().end.unwrap().1.name()), (host, outcome));
+        assert_eq!((cluster.server("vm").place.host, cluster.task().end.unwrap().1.name()), (host, outcome));
     }
 }
 
@@ -125,21 +125,21 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
         cluster.answer(Ok(Output::Reached));
         cluster.answer(Ok(Output::Arrived(30)));
         cluster.work_until(Some(Step::AwaitService));
-        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.job().id));
+        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.task().id));
         cluster
     };
     let mut reached = arrived();
     reached.answer(Ok(Output::Done));
-    assert_eq!((reached.server("vm").place.host, reached.job().end.unwrap().1.name()), (TWO, "completed"));
+    assert_eq!((reached.server("vm").place.host, reached.task().end.unwrap().1.name()), (TWO, "completed"));
 
     let mut cluster = arrived();
     cluster.answer(Err(Problem::new(ProblemCode::EngineFailed, "its gateway does not answer it")));
-    assert_eq!(cluster.job().step(), Some(Step::StopAtTarget));
+    assert_eq!(cluster.task().step(), Some(Step::StopAtTarget));
     assert_eq!(cluster.server("vm").place.host, TWO, "it must not run twice");
     cluster.answer(Ok(Output::Done));
     assert!(cluster.why_failed().starts_with("vm is not reached on host2, so it goes on at host1"));
     assert_eq!(cluster.server("vm").place.host, ONE);
-    assert!(cluster.job().epoch < cluster.server("vm").epoch, "only a later epoch continues the machine");
+    assert!(cluster.task().epoch < cluster.server("vm").epoch, "only a later epoch continues the machine");
     let left = Vec::from_iter(cluster.state().leftovers().map(|(left, _)| (left.place.host, left.remains)));
     assert!(matches!(left[..], [(TWO, LeftoverKind::Diverged(..))]), "{left:?}");
 }

@@ -29,7 +29,7 @@ fn a_target_that_fails_its_check_stops_nothing() {
         assert!(needs.is_memory_checked && needs.point.is_some() == (step == Step::RecheckTarget));
         cluster.answer(trouble(ProblemCode::NoSpace));
         assert_eq!(cluster.why_failed(), "host host2 cannot run pbx, so nothing was stopped: it broke");
-        assert!(cluster.job().output_of(Step::Stop).is_none());
+        assert!(cluster.task().output_of(Step::Stop).is_none());
     }
 }
 
@@ -57,7 +57,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     let mut cluster = Cluster::new();
     cluster.move_until(Step::Start);
     assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
-    cluster.refuse(ComputeCommand::Cancel(cluster.job().id), "cannot_cancel", "to its new host");
+    cluster.refuse(ComputeCommand::Cancel(cluster.task().id), "cannot_cancel", "to its new host");
     let Action::StartLeased(EngineRequest::Start(start, _)) = cluster.actions(TWO)[0] else { panic!() };
     cluster.answer(trouble(ProblemCode::EngineFailed));
     let Action::Request(EngineRequest::Stop(stop, _), _) = cluster.actions(TWO)[0] else { panic!() };
@@ -65,7 +65,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     cluster.answer(Ok(Output::Done));
     assert_eq!(cluster.why_failed(), "pbx does not start on host2, so it goes on at host1: it broke");
     assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
-    let sent = [Job::point, Job::second_point, Job::last_point].map(|id| id(&cluster.job()));
+    let sent = [Task::point, Task::second_point, Task::last_point].map(|id| id(&cluster.task()));
     let is_reused =
         |left: &Leftover| matches!(left.remains, LeftoverKind::Diverged(_, id) if sent.contains(&id));
     assert!(
@@ -80,7 +80,7 @@ fn started_after(before: Output) -> Cluster {
     let mut cluster = Cluster::new();
     cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
     cluster.move_until(Step::CheckService);
-    assert_eq!(cluster.actions(ONE)[0], Action::CheckService(cluster.job().id));
+    assert_eq!(cluster.actions(ONE)[0], Action::CheckService(cluster.task().id));
     cluster.answer(Ok(before));
     cluster.work_until(Some(Step::AwaitService));
     cluster
@@ -90,7 +90,7 @@ fn started_after(before: Output) -> Cluster {
 fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
     for before in [Output::Reached, Output::TestBooted(true)] {
         let mut cluster = started_after(before);
-        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.job().id));
+        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.task().id));
         assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
         cluster.answer(trouble(ProblemCode::EngineFailed));
         assert!(matches!(cluster.actions(TWO)[0], Action::Request(EngineRequest::Stop(..), _)));
@@ -122,7 +122,7 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
     without_source.answer(trouble(ProblemCode::EngineFailed));
 
     for cluster in [reached, never_reached, switched_off, without_source] {
-        assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
+        assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
         let pbx = cluster.server("pbx");
         assert_eq!((pbx.place.host, pbx.former_place.as_ref().map(|place| place.host)), (TWO, Some(ONE)));
     }
@@ -169,10 +169,10 @@ fn a_move_and_a_takeover_that_an_old_log_has_left_at_work_end_with_their_fixed_s
     cluster.replicate();
     let mut finish = |command: fn(&Cluster) -> ComputeCommand| {
         let command = cluster.world.command(1, 0, CommandBody::compute(command(&cluster)));
-        cluster.world.carry_out_without(command, Kind::JobPlanned);
+        cluster.world.carry_out_without(command, Kind::TaskPlanned);
         cluster.work_until(None);
-        assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
-        (cluster.job().steps().len(), cluster.server("pbx").place.host)
+        assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
+        (cluster.task().steps().len(), cluster.server("pbx").place.host)
     };
     assert_eq!(finish(|cluster| ComputeCommand::Move(cluster.pbx, Some(THREE))), (6, THREE));
     assert_eq!(finish(|cluster| cluster.takeover(false)), (2, TWO));

@@ -40,7 +40,7 @@ fn a_takeover_from_a_host_that_answers_brings_the_last_changes() {
         |action: &Action| matches!(action, Action::Transfer(sent) if sent.expected_base == Some(newest));
     assert!(cluster.actions(ONE).iter().any(is_incremental));
     cluster.work_until(Some(Step::MakeVolume));
-    let last = cluster.job().last_point();
+    let last = cluster.task().last_point();
     assert_eq!(cluster.origin_of_volume(), Some(last));
     cluster.work_until(None);
     cluster.clean(ONE);

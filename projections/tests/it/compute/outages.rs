@@ -86,7 +86,7 @@ fn a_takeover_leads_back_to_the_loss_of_its_host() {
         log.find(|(_, entry)| entry.events.iter().any(|own| own.event.kind() == kind)).unwrap().0
     };
     let causes = &cluster.world.views.causes;
-    assert_eq!(causes.of(last(Kind::JobEnded)), Some(last(Kind::JobStarted)));
-    assert_eq!(causes.of(last(Kind::JobStarted)), Some(last(Kind::HostInactive)));
+    assert_eq!(causes.of(last(Kind::TaskEnded)), Some(last(Kind::TaskStarted)));
+    assert_eq!(causes.of(last(Kind::TaskStarted)), Some(last(Kind::HostInactive)));
     assert_eq!(causes.of(last(Kind::HostInactive)), None);
 }

@@ -27,8 +27,8 @@ fn telephone_system() -> Cluster {
 }
 
 impl Cluster {
-    fn awaits_phones(&self, job: JobId) -> bool {
-        self.state().awaits_phones(self.state().job(job).unwrap(), self.world.now)
+    fn awaits_phones(&self, task: TaskId) -> bool {
+        self.state().awaits_phones(self.state().task(task).unwrap(), self.world.now)
     }
 
     /// What a host asks of its engine service before its first start or stop.
@@ -105,27 +105,27 @@ fn the_boot_of_a_restored_server_is_hidden_although_its_host_knows_no_connection
 fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
     let mut cluster = telephone_system();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
-    let job = cluster.job().id;
-    assert!(cluster.awaits_phones(job));
-    assert_eq!(cluster.report(ONE, Report::PhonesBack(job, count(420, &[]))), []);
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(412, &[8]))).len(), 1);
-    assert_eq!((cluster.awaits_phones(job), cluster.job().phones), (false, Some(count(412, &[8]))));
+    let task = cluster.task().id;
+    assert!(cluster.awaits_phones(task));
+    assert_eq!(cluster.report(ONE, Report::PhonesBack(task, count(420, &[]))), []);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(task, count(412, &[8]))).len(), 1);
+    assert_eq!((cluster.awaits_phones(task), cluster.task().phones), (false, Some(count(412, &[8]))));
     cluster.world.pass(1);
     cluster.serves("pbx");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(413, &[7]))), [], "too small a change");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(420, &[]))).len(), 1);
-    assert_eq!(cluster.job().phones, Some(count(420, &[])));
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(task, count(413, &[7]))), [], "too small a change");
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(task, count(420, &[]))).len(), 1);
+    assert_eq!(cluster.task().phones, Some(count(420, &[])));
 }
 
 #[test]
 fn nobody_waits_for_phones_for_more_than_150_seconds() {
     let mut cluster = telephone_system();
     cluster.complete(ComputeCommand::Restart(cluster.pbx));
-    let job = cluster.job().id;
+    let task = cluster.task().id;
     cluster.world.pass(149);
-    assert!(cluster.awaits_phones(job));
+    assert!(cluster.awaits_phones(task));
     cluster.world.pass(2);
-    assert!(!cluster.awaits_phones(job));
+    assert!(!cluster.awaits_phones(task));
 }
 
 #[test]
@@ -137,9 +137,9 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     cluster.run("geo");
     cluster.mail_to_noc();
     cluster.fail_over();
-    let first = cluster.job().id;
+    let first = cluster.task().id;
     cluster.report(THREE, Report::FailOver(second));
-    let last = cluster.job().id;
+    let last = cluster.task().id;
     assert_eq!(cluster.report(TWO, Report::PhonesBack(first, count(400, &[]))).len(), 1);
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(last));

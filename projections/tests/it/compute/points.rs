@@ -54,7 +54,7 @@ impl Cluster {
             }));
             self.run(&schedule.name);
         }
-        self.job().point()
+        self.task().point()
     }
 
     fn restore_as(&mut self, point: RecoveryPointId, name: &str, nic: Option<NicRequest>) {
@@ -119,7 +119,7 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
 fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
     let mut cluster = Cluster::checking(1);
     cluster.run("nightly");
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     let unchecked = cluster.points(THREE)[0];
     (0..2).for_each(|_| cluster.back_up(false, trouble(ProblemCode::EngineFailed)));
     assert_eq!((cluster.points(THREE)[0], cluster.marks()), (unchecked, vec![false]));
@@ -136,7 +136,7 @@ fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     cluster.lose_points(TWO, &[newest]);
     expect(&cluster.new_letters(), &["A recovery point of pbx is gone from its pool on host2"]);
     assert!(cluster.why_failed().contains(&format!("the newest one left is {:.8}", older.to_string())));
-    assert!(cluster.job().done.is_empty());
+    assert!(cluster.task().done.is_empty());
     assert!(cluster.state().leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(newest)));
     cluster.run("geo");
     assert_eq!(cluster.points(TWO)[0], older, "the lost point displaces no whole one");

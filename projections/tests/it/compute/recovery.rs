@@ -212,8 +212,8 @@ impl Cluster {
     }
 
     fn settle_all_work(&mut self) {
-        while let Some(job) = self.start_due().first() {
-            self.work_on(job.id, None);
+        while let Some(task) = self.start_due().first() {
+            self.work_on(task.id, None);
         }
     }
 

@@ -49,10 +49,10 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
 
     cluster.pass_until(179);
     cluster.finish_runs();
-    assert_ne!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
+    assert_ne!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
     cluster.world.pass(60);
     cluster.finish_runs();
-    assert_eq!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
+    assert_eq!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
     assert!(cluster.state().repository("vault").unwrap().expired.is_empty());
     assert_eq!(cluster.state().points().count(), 1);
 }
@@ -70,19 +70,19 @@ fn replacing_from_repository() -> Cluster {
 fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first() {
     let mut cluster = replacing_from_repository();
     assert_eq!(
-        cluster.job().steps(),
+        cluster.task().steps(),
         [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume]
     );
     cluster.work_until(Some(Step::ReplaceVolume));
     assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
     let manifests = Manifests { compute: cluster.state(), cluster: ClusterId::new([7; 16]) };
     let Some(RemoteStep::InRepository(_, RepositoryRequest::Replace { fence, .. })) =
-        remote_step(manifests, &cluster.job())
+        remote_step(manifests, &cluster.task())
     else {
         panic!("the backup is not fetched");
     };
-    assert_eq!(fence.epoch, cluster.job().epoch);
-    assert_eq!(cluster.job().host(), cluster.server("pbx").place.host);
+    assert_eq!(fence.epoch, cluster.task().epoch);
+    assert_eq!(cluster.task().host(), cluster.server("pbx").place.host);
     let leftovers = cluster.state().leftovers().count();
     cluster.work_until(None);
     assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, leftovers));
@@ -201,14 +201,14 @@ impl Cluster {
         let mut done = Vec::new();
         loop {
             self.due();
-            let Some(work) = self.state().open_jobs().next().map(|job| job.work.clone()) else { return done };
-            if matches!(work, JobKind::Tidy(_)) {
+            let Some(work) = self.state().open_tasks().next().map(|task| task.work.clone()) else { return done };
+            if matches!(work, TaskKind::Tidy(_)) {
                 done.extend(
                     self.state().repository("vault").unwrap().checks.reading.map(|share| share.to_string()),
                 );
                 self.examine(false, Some(found.clone()));
             }
-            done.extend(matches!(work, JobKind::RestoreTest { .. }).then(|| "boot".to_owned()));
+            done.extend(matches!(work, TaskKind::RestoreTest { .. }).then(|| "boot".to_owned()));
             self.work_until(None);
         }
     }
@@ -239,7 +239,7 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
         with_trunks: false,
     });
     let [restore] = &cluster.start_due()[..] else { panic!("the check goes on") };
-    assert!(matches!(restore.work, JobKind::Restore { .. }) && !cluster.state().awaits_repository(restore));
+    assert!(matches!(restore.work, TaskKind::Restore { .. }) && !cluster.state().awaits_repository(restore));
     cluster.work_on(restore.id, None);
     assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [DataShare::WHOLE.to_string()]);
 }
@@ -256,12 +256,12 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
     // These are 02:29, 02:30 and 03:00 there.
     let started = [1_049, 1_050, 1_080].map(|minute| {
         cluster.pass_until(minute);
-        let first = cluster.start_due().first().map(|job| job.work.name());
+        let first = cluster.start_due().first().map(|task| task.work.name());
         cluster.settle_copies();
         first
     });
     assert_eq!(started.map(|name| name.is_some()), [false, true, true], "{started:?}");
-    assert_eq!(cluster.job().work, JobKind::Tidy("vault".to_owned()));
+    assert_eq!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
 }
 
 #[test]

@@ -29,8 +29,8 @@ impl Cluster {
 
     pub(super) fn ask_about_acme(&mut self, command: CustomerCommand) {
         self.grant(ComputeCommand::Customer("acme".to_owned(), command));
-        while let Some(job) = self.start_due().first() {
-            self.work_on(job.id, None);
+        while let Some(task) = self.start_due().first() {
+            self.work_on(task.id, None);
         }
     }
 
@@ -88,8 +88,8 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.work_until(Some(Step::Snapshot));
     cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
-    let outcome = cluster.job().end.map(|(_, outcome)| outcome);
-    assert!(matches!(outcome, Some(JobOutcome::Failed(problem)) if problem.detail.contains("--purge")));
+    let outcome = cluster.task().end.map(|(_, outcome)| outcome);
+    assert!(matches!(outcome, Some(TaskOutcome::Failed(problem)) if problem.detail.contains("--purge")));
     assert!(cluster.server("pbx").is_on && cluster.state().leftovers().next().is_none());
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!((cluster.state().servers().count(), cluster.deleted().len()), (0, 0));

@@ -43,7 +43,7 @@ fn an_address_carries_the_name_of_its_server_while_that_exists() {
     assert_eq!(name(&cluster, 2).as_deref(), Some("renamed"));
     cluster.grant(create(new("half")));
     cluster.grant(rename(cluster.server("half").id, "undone"));
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     assert_eq!((name(&cluster, 2), name(&cluster, 3)), (None, None));
 }
@@ -290,7 +290,7 @@ fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
 fn each_command_needs_its_privilege() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    let (pbx, point) = (cluster.pbx, cluster.job().point());
+    let (pbx, point) = (cluster.pbx, cluster.task().point());
     cluster.act_as("viewer", &[]);
     let pool = ComputeCommand::MakePool {
         host: ONE,
@@ -336,7 +336,7 @@ fn each_command_needs_its_privilege() {
 fn a_customer_sees_and_names_only_its_own() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
+    let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.task());
     cluster.add_customer("acme");
     let own_network = ServerNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
     cluster.grant(ComputeCommand::add_plain_network(own_network));
@@ -381,7 +381,7 @@ fn a_restored_server_gets_its_former_nic_but_no_network_of_another_customer() {
     cluster.run("nightly");
     let restore = ComputeCommand::Restore {
         with_trunks: false,
-        point: cluster.job().point(),
+        point: cluster.task().point(),
         name: None,
         nic: Some(NicRequest::default()),
     };

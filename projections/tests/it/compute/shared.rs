@@ -59,7 +59,7 @@ impl Cluster {
         assert_eq!(self.server("pbx").place, shared(host));
         assert_eq!(self.state().labelled(self.pbx, "before").unwrap().place, shared(host));
         let left = Vec::from_iter(self.state().leftovers().map(|(own, _)| (own.place.host, own.remains)));
-        assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.job().epoch))]);
+        assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.task().epoch))]);
     }
 }
 
@@ -68,11 +68,11 @@ fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
     let (mut cluster, fenced) = (Cluster::on_ceph(), Output::Fenced(vec!["10.1.0.101:0/7".to_owned()]));
     cluster.lose(ONE);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
-    assert_eq!(cluster.job().steps(), [Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach]);
+    assert_eq!(cluster.task().steps(), [Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach]);
     cluster.work_until(Some(Step::Stop));
-    cluster.report(THREE, Report::Lapsed(cluster.job().id));
+    cluster.report(THREE, Report::Lapsed(cluster.task().id));
     cluster.answer(Ok(fenced.clone()));
-    assert_eq!((cluster.job().output_of(Step::Fence), cluster.server("pbx").place.host), (Some(&fenced), ONE));
+    assert_eq!((cluster.task().output_of(Step::Fence), cluster.server("pbx").place.host), (Some(&fenced), ONE));
     cluster.work_until(None);
     cluster.expect_image_on(TWO);
 }
@@ -82,7 +82,7 @@ fn a_move_copies_nothing_and_takes_the_snapshots_along() {
     let mut cluster = Cluster::on_ceph();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
     assert_eq!(
-        cluster.job().steps(),
+        cluster.task().steps(),
         [Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start]
     );
     cluster.expect_image_on(THREE);
@@ -145,7 +145,7 @@ fn the_defaults_copy_a_server_only_while_its_pool_is_local() {
 }
 
 #[test]
-fn the_key_is_kept_only_until_the_end_of_its_job() {
+fn the_key_is_kept_only_until_the_end_of_its_task() {
     for result in [Ok(Output::Done), trouble(ProblemCode::Invalid)] {
         let mut cluster = Cluster::new();
         cluster.grant(make_pool(StoreKind::Rbd));
@@ -160,7 +160,7 @@ fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
     let mut cluster = Cluster::on_ceph();
     cluster.grant(ComputeCommand::MoveToPool(cluster.pbx, main_pool(ONE), None));
     cluster.work_until(Some(Step::MakeVolume));
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     let only_drops = |cluster: &Cluster| {
         cluster.actions(ONE).iter().all(|action| {
             !matches!(action, Action::Request(EngineRequest::Snapshot(..) | EngineRequest::Shared(_), _))
@@ -168,7 +168,7 @@ fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
     };
     cluster.grant(ComputeCommand::Snapshot(cluster.pbx, "after".to_owned()));
     assert!(only_drops(&cluster));
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.fail_over();
     assert!(only_drops(&cluster));
     let is_second = |own: &&Leftover| matches!(own.remains, LeftoverKind::SecondVolume(_));
@@ -182,7 +182,7 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
     let mut cluster = Cluster::on_ceph();
     cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.work_until(Some(Step::Attach));
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     let attaches = |cluster: &Cluster| {
         matches!(cluster.actions(ONE)[..], [Action::Both(EngineRequest::Shared(SharedRequest::Attach(_)), _)])

@@ -33,7 +33,7 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
     assert_eq!(cluster.replacement(), (monday, before.epoch.next()));
 
-    cluster.refuse(ComputeCommand::Cancel(cluster.job().id), "cannot_cancel", "replacing the data");
+    cluster.refuse(ComputeCommand::Cancel(cluster.task().id), "cannot_cancel", "replacing the data");
     for label in ["monday", "before-rollback-1"] {
         cluster.refuse(
             ComputeCommand::RemoveSnapshot(cluster.pbx, label.to_owned()),
@@ -77,7 +77,7 @@ fn a_server_that_has_lost_its_volume_can_be_rolled_back() {
     cluster.answer(trouble(ProblemCode::Missing));
     assert_eq!(cluster.replacement().0, monday);
     cluster.work_until(None);
-    assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
+    assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
     assert_eq!(cluster.state().points().count(), 1);
 }
 
@@ -102,15 +102,15 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
     (0..3).for_each(|_| cluster.run("nightly"));
     let held = cluster.points(THREE);
     cluster.grant(ComputeCommand::Rollback(held[2]));
-    assert_eq!(cluster.job().step(), Some(Step::Stop), "the server's pool has the newest one as a base");
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    assert_eq!(cluster.task().step(), Some(Step::Stop), "the server's pool has the newest one as a base");
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
 
     cluster.grant(ComputeCommand::Rollback(held[0]));
     let [Action::Transfer(sent)] = &cluster.actions(THREE)[..] else {
         panic!("{:?}", cluster.actions(THREE))
     };
     assert_eq!((sent.point, sent.to_host, sent.is_return), (held[0], ONE, true));
-    assert!(!cluster.job().controls_start_and_stop());
+    assert!(!cluster.task().controls_start_and_stop());
     let drops_it = |cluster: &Cluster| {
         let is_drop = |action| matches!(action, Action::Request(EngineRequest::DropSnapshot { point, .. }, _) if point == held[0]);
         cluster.actions(ONE).into_iter().any(is_drop)
@@ -149,7 +149,7 @@ fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
     assert!(matches!(cluster.actions(ONE)[..], [Action::Request(EngineRequest::Start(..), _)]));
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
     cluster.grant(ComputeCommand::Restart(cluster.pbx));
-    assert!(cluster.server("pbx").is_on && cluster.state().open_jobs().next().is_none());
+    assert!(cluster.server("pbx").is_on && cluster.state().open_tasks().next().is_none());
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn a_former_host_sends_a_snapshot_back_only_after_it_has_removed_its_old_volume(
     cluster.grant(ComputeCommand::Rollback(monday));
     cluster.work_until(Some(Step::Send));
     let is_waiting =
-        |cluster: &Cluster| cluster.state().host_with_blocking_leftover(&cluster.job()).is_some();
+        |cluster: &Cluster| cluster.state().host_with_blocking_leftover(&cluster.task()).is_some();
     // The old volume is first saved as a snapshot, and then removed.
     for _ in 0..2 {
         assert!(is_waiting(&cluster));

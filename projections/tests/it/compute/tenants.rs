@@ -98,7 +98,7 @@ fn a_snapshot_counts_whole_and_one_that_does_not_fit_is_removed_again() {
     for label in ["fits", "too-large"] {
         cluster.grant(ComputeCommand::Snapshot(a, label.to_owned()));
         assert!(matches!(
-            cluster.state().measurement_for(&cluster.job()),
+            cluster.state().measurement_for(&cluster.task()),
             Some(EngineRequest::Measure { .. })
         ));
         cluster.answer(Ok(Output::Measured(GIB / 4 * 3)));
@@ -116,8 +116,8 @@ fn a_volume_counts_with_its_real_size() {
     cluster.grant(clone_of(a, "b"));
     cluster.work_until(Some(Step::MakeVolume));
     assert_eq!(
-        cluster.state().measurement_for(&cluster.job()),
-        cluster.job().server().map(EngineRequest::MeasureVolume)
+        cluster.state().measurement_for(&cluster.task()),
+        cluster.task().server().map(EngineRequest::MeasureVolume)
     );
     cluster.answer(Ok(Output::Measured(5 * GIB)));
     assert!(cluster.why_failed().contains("the volume has 5 GiB") && cluster.state().named("b").is_none());
@@ -206,12 +206,12 @@ fn a_copy_that_never_ends_delays_no_other_server() {
         // A day in steps of ten minutes.
         for _ in 0..144 {
             cluster.world.pass(600);
-            for job in cluster.start_due().into_iter().filter(|job| job.server() != Some(a)) {
-                cluster.work_on(job.id, None);
+            for task in cluster.start_due().into_iter().filter(|task| task.server() != Some(a)) {
+                cluster.work_on(task.id, None);
                 copies += 1;
             }
         }
-        assert!(5 <= copies && cluster.state().open_jobs().count() == 1, "{copies} with {limit_mbps:?}");
+        assert!(5 <= copies && cluster.state().open_tasks().count() == 1, "{copies} with {limit_mbps:?}");
     }
 }
 

@@ -40,7 +40,7 @@ impl Cluster {
 
     /// A host reports a call for the newest task.
     fn report_call(&mut self, host: HostId, occasion: TestCallOccasion, call: TestCall) -> Vec<Event> {
-        self.report(host, Report::TestCall { server: self.pbx, occasion, job: Some(self.job().id), call })
+        self.report(host, Report::TestCall { server: self.pbx, occasion, task: Some(self.task().id), call })
     }
 
     /// Runs an update until its server passes its check again.
@@ -57,7 +57,7 @@ impl Cluster {
     /// Why the update is given up after this call.
     fn verdict_after(&mut self, call: TestCall) -> Option<String> {
         assert_ne!(self.report_call(ONE, TestCallOccasion::Update, call), []);
-        self.job().cause.map(|problem| problem.detail)
+        self.task().cause.map(|problem| problem.detail)
     }
 
     fn due_call(&self) -> Option<TestCallOccasion> {
@@ -78,7 +78,7 @@ fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
     cluster.update_with_call(Some(WORKS));
     assert_eq!(cluster.report_call(TWO, TestCallOccasion::Update, REFUSED), [], "only its host is heard");
     cluster.call_by_hand(REFUSED);
-    assert_eq!(cluster.job().step(), Some(Step::AwaitService), "a user's call decides nothing");
+    assert_eq!(cluster.task().step(), Some(Step::AwaitService), "a user's call decides nothing");
     let why = "its test call worked before the command, and now the call to the echo was refused with 404";
     assert_eq!(cluster.verdict_after(REFUSED).as_deref(), Some(why));
     assert_eq!(cluster.report_call(ONE, TestCallOccasion::Update, REFUSED), [], "a report may come twice");

@@ -142,7 +142,7 @@ fn protection(subject: Subject) -> Vec<Row> {
             TestCallMade {
                 subject: subject.clone(),
                 occasion: TestCallOccasion::Request,
-                job: None,
+                task: None,
                 call: test_calls::WORKS,
             }
             .into(),

@@ -44,7 +44,7 @@ impl Cluster {
 
     pub(super) fn finish_rollback(&mut self) {
         self.start_due();
-        assert!(matches!(self.job().work, JobKind::Rollback { .. }), "{:?}", self.job());
+        assert!(matches!(self.task().work, TaskKind::Rollback { .. }), "{:?}", self.task());
         self.work_until(None);
         self.observe("pbx", Condition::Running(None));
         self.start_due();
@@ -70,13 +70,13 @@ impl Cluster {
 fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
     let mut cluster = Cluster::new();
     cluster.update(3);
-    assert_eq!((cluster.state().open_jobs().count(), cluster.has_key(7)), (1, true));
+    assert_eq!((cluster.state().open_tasks().count(), cluster.has_key(7)), (1, true));
     cluster.work_until(Some(Step::RunCommand));
     cluster.answer(ran(0));
-    assert_eq!((cluster.due(), cluster.job().step()), (vec![], Some(Step::AwaitService)));
+    assert_eq!((cluster.due(), cluster.task().step()), (vec![], Some(Step::AwaitService)));
     cluster.answer(Ok(Output::Done));
     cluster.start_due();
-    assert_eq!(cluster.state().open_jobs().count(), 2);
+    assert_eq!(cluster.state().open_tasks().count(), 2);
 
     cluster.grant(ComputeCommand::Batch(BatchCommand::Cancel(cluster.batch().order.batch)));
     cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before-update-9".to_owned()));
@@ -98,7 +98,7 @@ fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
     cluster.work_until(Some(Step::RunCommand));
     cluster.answer(ran(100));
     cluster.start_due();
-    assert_eq!((cluster.batch().is_cancelled, cluster.job().step()), (true, Some(Step::AwaitRollback)));
+    assert_eq!((cluster.batch().is_cancelled, cluster.task().step()), (true, Some(Step::AwaitRollback)));
     cluster.answer(Ok(Output::Done));
     cluster.finish_rollback();
     assert_eq!(
@@ -118,7 +118,7 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
             CommandRun { exit_code: Some(75), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
         cluster.answer(Ok(Output::Unchanged(Box::new(run))));
         cluster.start_due();
-        assert_eq!((cluster.batch().is_cancelled, cluster.job().step()), (true, Some(Step::AwaitService)));
+        assert_eq!((cluster.batch().is_cancelled, cluster.task().step()), (true, Some(Step::AwaitService)));
         cluster.answer(result);
         cluster
     };
@@ -128,7 +128,7 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
         serving.failure_of_item(),
         "the command has ended with code 75; it has changed nothing, so pbx runs on as it was"
     );
-    assert_eq!((serving.state().open_jobs().count(), serving.batch().ended_at.is_some()), (0, true));
+    assert_eq!((serving.state().open_tasks().count(), serving.batch().ended_at.is_some()), (0, true));
 
     let mut silent = after_check(Err(Problem::new(ProblemCode::EngineFailed, "it fails its check")));
     silent.answer(Ok(Output::Done));
@@ -140,13 +140,13 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
 fn a_command_is_never_repeated_and_a_cancelled_one_is_rolled_back() {
     let cut =
         |cluster: &mut Cluster| cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")));
-    let cancel = |cluster: &mut Cluster| cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    let cancel = |cluster: &mut Cluster| cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     for interrupt in [cut, cancel] {
         let mut cluster = Cluster::new();
         cluster.update(0);
         cluster.work_until(Some(Step::RunCommand));
         interrupt(&mut cluster);
-        assert_eq!(cluster.job().step(), Some(Step::AwaitRollback));
+        assert_eq!(cluster.task().step(), Some(Step::AwaitRollback));
         cluster.answer(Ok(Output::Done));
         cluster.finish_rollback();
     }
@@ -161,7 +161,7 @@ fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() 
         cluster.world.pass(601);
         cluster.start_due();
         assert_eq!(cluster.failure_of_item(), "pbx had calls until the deadline, and was left as it is");
-        let open = Vec::from_iter(cluster.state().open_jobs().map(|job| job.server()));
+        let open = Vec::from_iter(cluster.state().open_tasks().map(|task| task.server()));
         assert_eq!(open, [Some(cluster.server("other0").id)]);
     }
 }
@@ -173,7 +173,7 @@ fn a_failover_during_the_command_starts_a_copy_from_before_it() {
     cluster.work_until(Some(Step::RunCommand));
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.start_due();
-    assert_eq!(cluster.state().open_jobs().count(), 1, "no copy holds half an update");
+    assert_eq!(cluster.state().open_tasks().count(), 1, "no copy holds half an update");
     cluster.refuse(cluster.takeover(false), "vps_busy", "is being updated");
     cluster.lose(ONE);
     cluster.complete(cluster.takeover(true));

@@ -288,11 +288,11 @@ fn new_replicas_wait_for_the_copies_that_are_at_work() {
         cluster.grant(command);
     }
     cluster.grant(ComputeCommand::Run("nightly".to_owned()));
-    let at_work = Vec::from_iter(cluster.start_due().iter().map(|job| job.id));
+    let at_work = Vec::from_iter(cluster.start_due().iter().map(|task| task.id));
     assert_eq!(at_work.len(), 2);
 
     upgrade(&mut cluster);
-    assert_eq!(Vec::from_iter(cluster.start_due().iter().map(|job| job.id)), at_work);
+    assert_eq!(Vec::from_iter(cluster.start_due().iter().map(|task| task.id)), at_work);
     cluster.settle_copies();
     assert!(cluster.state().servers().all(|server| cluster.state().replicas(server).next().is_some()));
 }
@@ -313,11 +313,11 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
 
     upgrade(&mut cluster);
     let mut tries = 0;
-    while let Some(job) = cluster.start_due().first() {
+    while let Some(task) = cluster.start_due().first() {
         tries += 1;
         assert!(tries <= 16, "the copy is tried again and again without a pause");
-        cluster.work_on(job.id, Some(Step::Send));
-        cluster.answer_for(job.id, Err(Problem::new(ProblemCode::NoSpace, "the pool is full".to_owned())));
+        cluster.work_on(task.id, Some(Step::Send));
+        cluster.answer_for(task.id, Err(Problem::new(ProblemCode::NoSpace, "the pool is full".to_owned())));
     }
     assert_ne!(tries, 0);
     assert_eq!(Vec::from_iter(cluster.state().points().cloned()), points);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine_protocol::{Fence, Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
-use log_format::ids::{ClusterId, HostId, JobId, PairingId, SecretId, ServerId};
+use log_format::ids::{ClusterId, HostId, TaskId, PairingId, SecretId, ServerId};
 use projections::decide::{
     ComputeCommand, FoundRecoveryPoint, NewInvitation, Pairing, RemoteCommand, RemoteReport, SourceChange,
 };
@@ -92,9 +92,9 @@ impl World {
             self.source.site.outside.questions.insert((host, site), Some(taken));
         }
         let waiting = self.source.site.outside.steps.iter().filter(|(_, result)| result.is_none());
-        for (host, job) in Vec::from_iter(waiting.map(|(step, _)| *step)) {
-            let result = self.carry_out(host, job).transpose();
-            self.source.site.outside.steps.insert((host, job), result);
+        for (host, task) in Vec::from_iter(waiting.map(|(step, _)| *step)) {
+            let result = self.carry_out(host, task).transpose();
+            self.source.site.outside.steps.insert((host, task), result);
         }
         if !self.source.has_leader() {
             // A new leader has decided on its first runs before the site answers it.
@@ -131,9 +131,9 @@ impl World {
     }
 
     /// The result of a step that leaves the cluster; `None`: it has to wait.
-    fn carry_out(&mut self, host: HostId, job: JobId) -> Result<Option<Output>, Problem> {
+    fn carry_out(&mut self, host: HostId, task: TaskId) -> Result<Option<Output>, Problem> {
         let compute = self.source.state_at(host);
-        let step = compute.job(job).and_then(|job| remote_step(Manifests { compute, cluster: CLUSTER }, job));
+        let step = compute.task(task).and_then(|task| remote_step(Manifests { compute, cluster: CLUSTER }, task));
         match step.ok_or_else(|| problem(ProblemCode::Missing))? {
             RemoteStep::InRepository(_, request) => self.use_repository(host, request).map(Some),
             _ if !self.reaches_site(host) => Err(problem(ProblemCode::TargetUnreachable)),

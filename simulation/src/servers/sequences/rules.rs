@@ -18,9 +18,9 @@ mod updates;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use log_format::event::{AllowedAddress, ComputeEvent, Event, JobKind, JobOutcome};
-use log_format::ids::{HostId, JobId, ServerId};
-use projections::decide::Job;
+use log_format::event::{AllowedAddress, ComputeEvent, Event, TaskKind, TaskOutcome};
+use log_format::ids::{HostId, TaskId, ServerId};
+use projections::decide::Task;
 
 use self::forecasts::Forecast;
 pub(super) use self::ports::CLOSABLE;
@@ -83,14 +83,14 @@ pub(super) struct Judge {
     /// The last write that was copied before a server got an earlier disk back.
     ahead_of_disk: BTreeMap<ServerId, Write>,
     /// How many hosts had a recovery point when each open move began, and why fewer may remain.
-    moves: BTreeMap<JobId, (usize, Option<Exemption>)>,
+    moves: BTreeMap<TaskId, (usize, Option<Exemption>)>,
     /// What `readiness` said before the last death, until something else happens.
     pub(super) forecast: Option<Forecast>,
     pub(super) plain: plain::Paths,
     targets: full_copies::Targets,
     grants: reachability::Grants,
     /// The updates whose command has begun. Each has a write of that time, until its turn is judged.
-    updates: BTreeMap<JobId, Option<Write>>,
+    updates: BTreeMap<TaskId, Option<Write>>,
 }
 
 impl World {
@@ -109,61 +109,61 @@ impl World {
             for event in std::mem::take(&mut self.cluster_mut(side).news) {
                 self.entry_at = self.now;
                 let Event::Compute(event) = event else { continue };
-                if let ComputeEvent::JobStarted(started) = &*event {
-                    self.state(side).job(started.job).cloned().inspect(|job| self.job_has_started(side, job));
+                if let ComputeEvent::TaskStarted(started) = &*event {
+                    self.state(side).task(started.task).cloned().inspect(|task| self.task_has_started(side, task));
                 } else if let (ComputeEvent::ServerUndeleted(back), Side::Source) = (&*event, side) {
                     self.note_undeletion(back.subject.id);
-                } else if let ComputeEvent::JobEnded(ended) = &*event {
+                } else if let ComputeEvent::TaskEnded(ended) = &*event {
                     self.state(side)
-                        .job(ended.job)
+                        .task(ended.task)
                         .cloned()
-                        .inspect(|job| self.job_has_ended(side, job, &ended.ending));
+                        .inspect(|task| self.task_has_ended(side, task, &ended.ending));
                 }
             }
         }
     }
 
-    fn job_has_started(&mut self, side: Side, job: &Job) {
-        let Some(id) = job.server() else { return };
-        if matches!(job.work, JobKind::Takeover { is_forced: true, .. }) {
+    fn task_has_started(&mut self, side: Side, task: &Task) {
+        let Some(id) = task.server() else { return };
+        if matches!(task.work, TaskKind::Takeover { is_forced: true, .. }) {
             self.judge
                 .guests
-                .entry((side, job.at.host, id))
+                .entry((side, task.at.host, id))
                 .and_modify(|own| *own = own.or(Some(Exemption::Forced)));
         }
-        if job.work == JobKind::Delete {
+        if task.work == TaskKind::Delete {
             self.deletion_has_started((side, id));
         }
         if side == Side::Source {
-            self.check_age_at_start(job, id);
-            self.check_extent_at_start(job, id);
-            self.check_cause_of_failover(job, id);
-            self.check_failover_from_frozen_agent(job, id);
+            self.check_age_at_start(task, id);
+            self.check_extent_at_start(task, id);
+            self.check_cause_of_failover(task, id);
+            self.check_failover_from_frozen_agent(task, id);
         }
     }
 
-    fn job_has_ended(&mut self, side: Side, job: &Job, outcome: &JobOutcome) {
-        let Some(subject) = &job.subject else { return };
-        let why = if let JobOutcome::Failed(problem) = outcome { problem.detail.as_str() } else { "" };
-        let (now, work, end) = (self.now.as_secs(), job.work.name(), outcome.name());
-        let to = job.work.target().map(|to| format!(" to h{}", to.host)).unwrap_or_default();
+    fn task_has_ended(&mut self, side: Side, task: &Task, outcome: &TaskOutcome) {
+        let Some(subject) = &task.subject else { return };
+        let why = if let TaskOutcome::Failed(problem) = outcome { problem.detail.as_str() } else { "" };
+        let (now, work, end) = (self.now.as_secs(), task.work.name(), outcome.name());
+        let to = task.work.target().map(|to| format!(" to h{}", to.host)).unwrap_or_default();
         let line = format!(
             " {now}s {}{work} of {} on h{}{to} {end} {why}",
             side.prefix(),
             subject.name,
-            job.at.host
+            task.at.host
         );
         self.judge.verdict.lines.push(line);
-        self.note_chosen_point(job, subject.id, outcome);
+        self.note_chosen_point(task, subject.id, outcome);
         if side == Side::Source {
-            self.check_return(job, subject.id, outcome);
+            self.check_return(task, subject.id, outcome);
         }
-        if *outcome == JobOutcome::Completed {
-            self.follow_power(side, job, subject.id);
-            self.follow_data((side, subject.id), job);
+        if *outcome == TaskOutcome::Completed {
+            self.follow_power(side, task, subject.id);
+            self.follow_data((side, subject.id), task);
             if side == Side::Source {
-                self.check_age_at_end(job, subject.id);
-                self.check_failover(job, subject.id);
+                self.check_age_at_end(task, subject.id);
+                self.check_failover(task, subject.id);
             }
         }
     }

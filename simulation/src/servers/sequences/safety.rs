@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use log_format::event::{DefaultsFollowed, Destination, JobKind, Schedule, Selection, SnapshotPurpose};
-use projections::decide::{ComputeCommand, IdleWork, Job, ServerChange};
+use log_format::event::{DefaultsFollowed, Destination, TaskKind, Schedule, Selection, SnapshotPurpose};
+use projections::decide::{ComputeCommand, IdleWork, Task, ServerChange};
 
 use super::Exemption;
 use super::cluster::Power;
@@ -86,14 +86,14 @@ impl World {
         self.source.follows(host).then_some(())?;
         self.source.site.sizes.insert(server.id, 20_000_000_000);
         self.note(&format!("{} grows to 20 GB", server.profile.name));
-        let goes_elsewhere = |job: &Job| {
-            matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
-                && job.server() == Some(server.id)
-                && job.work.target().is_some_and(|to| to.host != host)
+        let goes_elsewhere = |task: &Task| {
+            matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
+                && task.server() == Some(server.id)
+                && task.work.target().is_some_and(|to| to.host != host)
         };
         self.set_cut(host, true);
         let end = self.now + REPLACED_WITHIN;
-        while self.now < end && !self.source.state().open_jobs().any(goes_elsewhere) {
+        while self.now < end && !self.source.state().open_tasks().any(goes_elsewhere) {
             self.pass();
         }
         self.set_cut(host, false);

@@ -331,7 +331,7 @@ impl World {
             .ok()?;
         if choice.chance(400) {
             (0..4 + choice.prng.below(56)).for_each(|_| self.pass());
-            let host = self.source.state().open_jobs().find(|job| job.may_have_updated())?.at.host;
+            let host = self.source.state().open_tasks().find(|task| task.may_have_updated())?.at.host;
             self.set_power(Side::Source, host, Power::Off);
         }
         Some(())
@@ -450,12 +450,12 @@ impl World {
     }
 
     pub(super) fn cancel(&mut self, choice: &mut Choice) -> Option<()> {
-        if self.source.state().open_jobs().next().is_none() {
+        if self.source.state().open_tasks().next().is_none() {
             self.move_server(choice);
             (0..choice.prng.below(24)).for_each(|_| self.pass());
         }
-        let job = self.source.state().open_jobs().next_back()?;
-        let (line, id) = (format!("tasks cancel ({} at {:?})", job.work.name(), job.step()), job.id);
+        let task = self.source.state().open_tasks().next_back()?;
+        let (line, id) = (format!("tasks cancel ({} at {:?})", task.work.name(), task.step()), task.id);
         self.ask(Side::Source, &line, ComputeCommand::Cancel(id)).ok()
     }
 

@@ -54,11 +54,11 @@ impl World {
         let begin =
             [Self::move_to_pool, Self::move_to_pool, Self::move_server, Self::move_live, Self::take_over];
         choice.prng.pick(&begin)?(self, choice)?;
-        let job = self.source.state().open_jobs().next_back()?.clone();
-        (0..choice.prng.below(3 * job.steps().len() as u64 + 3)).for_each(|_| self.pass());
-        let step = self.source.state().job(job.id)?.step();
+        let task = self.source.state().open_tasks().next_back()?.clone();
+        (0..choice.prng.below(3 * task.steps().len() as u64 + 3)).for_each(|_| self.pass());
+        let step = self.source.state().task(task.id)?.step();
         if choice.chance(500) {
-            self.ask(Side::Source, &format!("tasks cancel (at {step:?})"), ComputeCommand::Cancel(job.id))
+            self.ask(Side::Source, &format!("tasks cancel (at {step:?})"), ComputeCommand::Cancel(task.id))
                 .ok()?;
         }
         choice.prng.pick(&[

@@ -6,7 +6,7 @@ use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Contents, EngineRequest, Manifest, RunConfig, TransferRequest};
 use engines::streams;
 use log_format::event::{StoreKind, Transfer, ServerOption};
-use log_format::ids::{HostId, JobId};
+use log_format::ids::{HostId, TaskId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cloud_images::shell;
@@ -52,7 +52,7 @@ impl Pair {
     fn copy(&self, number: u8) -> Transfer {
         self.source.ok(EngineRequest::Snapshot(fence(1), point(number)));
         let request = TransferRequest {
-            job: JobId::new([number; 16]),
+            task: TaskId::new([number; 16]),
             fence: fence(1),
             point: point(number),
             from_pool: POOL.to_owned(),

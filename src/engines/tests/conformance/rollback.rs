@@ -5,7 +5,7 @@ use std::process::Command;
 
 use engine_protocol::{EngineRequest, EngineResponse, GuestSetup, TransferRequest};
 use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind, Transfer};
-use log_format::ids::{HostId, JobId};
+use log_format::ids::{HostId, TaskId};
 
 use crate::host::{
     Host, POOL, block_on, fence, fence_in, image, make_template, require_root, output_of, point, server,
@@ -28,7 +28,7 @@ fn copy(host: &Host, epoch: u64, number: u8, to_pool: &str, is_return: bool) -> 
 
 pub(crate) fn transfer(epoch: u64, number: u8, to_pool: &str, is_return: bool) -> TransferRequest {
     TransferRequest {
-        job: JobId::new([1; 16]),
+        task: TaskId::new([1; 16]),
         fence: fence_in(1, epoch),
         point: point(number),
         from_pool: if to_pool == POOL { BACKUPS } else { POOL }.to_owned(),

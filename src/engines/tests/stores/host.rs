@@ -11,7 +11,7 @@ use engine_protocol::{EngineRequest, Fence, TransferRequest};
 use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
-use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{Epoch, HostId, TaskId, RecoveryPointId, ServerId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};
@@ -29,7 +29,7 @@ pub(crate) fn point(number: u16) -> RecoveryPointId {
 pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferRequest {
     TransferRequest {
         is_return: false,
-        job: JobId::default(),
+        task: TaskId::default(),
         fence: Fence { server: SERVER, epoch: Epoch::new(1) },
         point: point(number),
         from_pool: POOL.to_owned(),

@@ -76,7 +76,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
             planned.report(taken.map(|_| EngineResponse::of_health_check(reply)))
         }
-        Action::Remote(job) => planned.report_step(engines.run_remote_step(*job).await),
+        Action::Remote(task) => planned.report_step(engines.run_remote_step(*task).await),
         Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
         Action::Migrate(machine) => planned
             .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
@@ -84,10 +84,10 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             await_gap(engines, planned, *server).await;
             planned.report_step(Ok(Output::Done))
         }
-        Action::RunCommand(job) => planned.report_step(engines.run_command(*job).await),
-        Action::AwaitService(job) => planned.report_step(engines.await_service(*job).await),
-        Action::CheckService(job) => planned.report_step(Ok(engines.check_service(*job).await)),
-        Action::AwaitArrival(job) => planned.report_step(engines.await_arrival(*job).await),
+        Action::RunCommand(task) => planned.report_step(engines.run_command(*task).await),
+        Action::AwaitService(task) => planned.report_step(engines.await_service(*task).await),
+        Action::CheckService(task) => planned.report_step(Ok(engines.check_service(*task).await)),
+        Action::AwaitArrival(task) => planned.report_step(engines.await_arrival(*task).await),
     }?;
     if planned.name.is_batched() {
         return Some(report);
@@ -117,13 +117,13 @@ fn within_level(engines: &EngineHost, mut report: Report) -> Report {
 
 /// Adds the size of what a step has made to its report, if a quota depends on that.
 async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
-    if let Report::Step { job, step, result: result @ Ok(Output::Done), .. } = &mut report {
+    if let Report::Step { task, step, result: result @ Ok(Output::Done), .. } = &mut report {
         let question = {
             let compute = &engines.host.views().compute;
             compute
-                .job(*job)
-                .filter(|job| job.step() == Some(*step))
-                .and_then(|job| compute.measurement_for(job))
+                .task(*task)
+                .filter(|task| task.step() == Some(*step))
+                .and_then(|task| compute.measurement_for(task))
         };
         let Some(question) = question else { return report };
         match engines.client.execute(question).await {
@@ -136,19 +136,19 @@ async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
 }
 
 fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progress) {
-    if let ActionKey::Step(job, ..) = planned.name {
-        engines.progress().insert(job, progress);
+    if let ActionKey::Step(task, ..) = planned.name {
+        engines.progress().insert(task, progress);
     }
 }
 
 /// The test call of an update comes before its last wait, since a phone may begin a call meanwhile.
 async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: ServerId) {
-    let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name else {
+    let ActionKey::Step(task, Step::AwaitIdleAgain, _) = planned.name else {
         return await_idle(engines, server).await;
     };
-    engines.call_for_update(job, TestCallOccasion::BeforeUpdate).await;
+    engines.call_for_update(task, TestCallOccasion::BeforeUpdate).await;
     await_idle(engines, server).await;
-    engines.allow_command(job);
+    engines.allow_command(task);
 }
 
 /// Waits until a server has had no call for a second. The job's deadline aborts the wait.
@@ -201,7 +201,7 @@ async fn add_secrets(
     {
         key.0 = String::from_utf8_lossy(&open(sealed.clone(), CEPH_KEY).await?).into_owned();
     }
-    let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(job, ..)) =
+    let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(task, ..)) =
         (engine_request, &planned.name)
     else {
         return Ok(());
@@ -209,7 +209,7 @@ async fn add_secrets(
     if let Some(sealed) = sealed_password {
         *password = Some(Password(String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned()));
     }
-    let sealed_setup = engines.host.views().compute.job(*job).and_then(|job| job.setup.clone());
+    let sealed_setup = engines.host.views().compute.task(*task).and_then(|task| task.setup.clone());
     if let Some(sealed) = sealed_setup {
         let unreadable =
             |_| Problem::new(ProblemCode::Invalid, "this host cannot read the set-up of the new server");
@@ -273,12 +273,12 @@ async fn test_boot(
 ) -> Result<EngineResponse, Problem> {
     let boot =
         |definition| send_engine_request(engines, planned, EngineRequest::TestBoot(fence, definition), None);
-    let ActionKey::Step(job, ..) = planned.name else { return boot(definition.clone()).await };
+    let ActionKey::Step(task, ..) = planned.name else { return boot(definition.clone()).await };
     let mut with_call = definition.clone();
-    engines.add_test_call(job, &mut with_call).await;
+    engines.add_test_call(task, &mut with_call).await;
     match boot(with_call).await {
         Ok(EngineResponse::Called(call)) => {
-            engines.report_call_to_copy(job, call).await;
+            engines.report_call_to_copy(task, call).await;
             Ok(EngineResponse::Reached)
         }
         // An engine service of 0.3.0 knows no test call, which must not fail a good copy.

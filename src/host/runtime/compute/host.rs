@@ -22,7 +22,7 @@ use futures_util::future::BoxFuture;
 use log_format::event::{
     HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall, Transfer,
 };
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::ids::{HostId, TaskId, ServerId};
 use projections::decide::{
     Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report,
 };
@@ -101,11 +101,11 @@ pub(crate) struct EngineHost {
     incoming_transfers: Semaphore,
     pub(super) customer_sessions: CustomerSessions,
     /// The progress of the task steps that this host is running, by task id.
-    progress: Mutex<BTreeMap<JobId, Progress>>,
+    progress: Mutex<BTreeMap<TaskId, Progress>>,
     /// The open updates whose command this process may still begin.
-    pub(super) due_commands: Mutex<BTreeSet<JobId>>,
+    pub(super) due_commands: Mutex<BTreeSet<TaskId>>,
     /// The open updates whose server has answered on the phones' way before their command.
-    pub(super) reached_before_update: Mutex<BTreeSet<JobId>>,
+    pub(super) reached_before_update: Mutex<BTreeSet<TaskId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
     /// The networks whose bridge has had an uplink. It is locked while bridges are reported.
@@ -155,7 +155,7 @@ impl EngineHost {
         self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
     }
 
-    pub(super) fn progress(&self) -> MutexGuard<'_, BTreeMap<JobId, Progress>> {
+    pub(super) fn progress(&self) -> MutexGuard<'_, BTreeMap<TaskId, Progress>> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -232,15 +232,15 @@ impl EngineHost {
     }
 
     /// The client for the heavy steps of a task.
-    pub(super) fn client_for(&self, job: JobId) -> Client {
-        self.client.with_priority(servers::priority_of(&self.host.views().compute, job))
+    pub(super) fn client_for(&self, task: TaskId) -> Client {
+        self.client.with_priority(servers::priority_of(&self.host.views().compute, task))
     }
 
     pub(super) async fn send_snapshot(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
         let report = |progress| {
-            self.progress().insert(transfer.job, progress);
+            self.progress().insert(transfer.task, progress);
         };
-        let client = self.client_for(transfer.job);
+        let client = self.client_for(transfer.task);
         let sent = if transfer.to_host == self.local_host_id() {
             streams::copy(&client, transfer, report).await
         } else {
@@ -285,12 +285,12 @@ impl EngineHost {
                 engines.report_lost_snapshots(offered.fence.server).await?;
                 let views = host.views();
                 let wanted =
-                    servers::expected_transfer(&views.compute, from, (offered.job, offered.fence.server));
+                    servers::expected_transfer(&views.compute, from, (offered.task, offered.fence.server));
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
                 let wanted =
                     wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });
-                let priority = servers::priority_of(&views.compute, offered.job);
+                let priority = servers::priority_of(&views.compute, offered.task);
                 let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
                 let refused =
                     || Problem::new(ProblemCode::Fenced, "the target's log has no such transfer any more");
@@ -434,7 +434,7 @@ impl Engines for EngineHost {
         self.open_session_for(host, request, is_provider).boxed()
     }
 
-    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
+    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(TaskId, Progress)>> {
         self.fetch_live_data(host, PeerEngineRequest::Progress).map(Option::unwrap_or_default).boxed()
     }
 

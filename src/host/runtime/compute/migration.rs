@@ -102,8 +102,8 @@ impl EngineHost {
         self.host.confirm().await.ok_or_else(unconfirmed)?;
         let views = self.host.views();
         let mut moves =
-            views.compute.open_jobs().filter(|job| job.step() == Some(Step::Migrate) && job.host() == to);
-        let is_wanted = moves.any(|job| job.server().map(|server| Fence { server, epoch: job.epoch }) == Some(fence));
+            views.compute.open_tasks().filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
+        let is_wanted = moves.any(|task| task.server().map(|server| Fence { server, epoch: task.epoch }) == Some(fence));
         is_wanted.then_some(()).ok_or_else(refused)
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, HealthCheckResult};
 use log_format::event::{Output, Problem, ProblemCode, Step};
-use log_format::ids::{JobId, ServerId};
+use log_format::ids::{TaskId, ServerId};
 use log_format::time::Timestamp;
 use projections::plan::checks::{gateway_probe, health_probe_of};
 use tokio::time::sleep;
@@ -33,26 +33,26 @@ struct Moved {
 
 impl EngineHost {
     /// `None` if the server is gone, or switched off.
-    fn moved_by(&self, job: JobId) -> Option<Moved> {
+    fn moved_by(&self, task: TaskId) -> Option<Moved> {
         let compute = &self.host.views().compute;
-        let job = compute.job(job)?;
-        let server = compute.server(job.server()?).filter(|server| server.is_on)?;
-        let answered_unknown_sources = job.output_of(Step::CheckService) == Some(&Output::Reached);
+        let task = compute.task(task)?;
+        let server = compute.server(task.server()?).filter(|server| server.is_on)?;
+        let answered_unknown_sources = task.output_of(Step::CheckService) == Some(&Output::Reached);
         let is_moved_by_hook = compute.is_moved_by_hook(server);
-        let limit = if job.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { server.boot_limit() };
+        let limit = if task.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { server.boot_limit() };
         Some(Moved {
             server: server.id,
             addresses: server.profile.addresses().map(|own| own.address).collect(),
             check: health_probe_of(compute, server, compute.required_check(server)?)?,
             gateway: gateway_probe(compute, server),
-            is_live: job.is_live(),
+            is_live: task.is_live(),
             arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
         })
     }
 
     /// The step before a move stops its server.
-    pub(super) async fn check_service(&self, job: JobId) -> Output {
-        let Some(moved) = self.moved_by(job) else { return Output::TestBooted(false) };
+    pub(super) async fn check_service(&self, task: TaskId) -> Output {
+        let Some(moved) = self.moved_by(task) else { return Output::TestBooted(false) };
         match self.reach_of(&moved).await {
             Reach::Outside => Output::Reached,
             Reach::Nearby => Output::TestBooted(true),
@@ -61,10 +61,10 @@ impl EngineHost {
     }
 
     /// The last step of a move. If it fails, the move turns back.
-    pub(super) async fn await_arrival(&self, job: JobId) -> Result<Output, Problem> {
+    pub(super) async fn await_arrival(&self, task: TaskId) -> Result<Output, Problem> {
         let began = self.host.clocks.now();
-        let Some(mut moved) = self.moved_by(job) else { return Ok(Output::Done) };
-        while self.moved_by(job).is_some() {
+        let Some(mut moved) = self.moved_by(task) else { return Ok(Output::Done) };
+        while self.moved_by(task).is_some() {
             let reach = self.reach_of(&moved).await;
             let has_served = self.has_served_since(&moved.addresses, began.wall);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began.monotonic);
@@ -110,25 +110,25 @@ impl EngineHost {
     }
 
     /// Remembers how a server has answered before its update. Returns whether it has at all.
-    pub(super) fn note_reply_before_update(&self, job: JobId, reply: HealthCheckResult) -> bool {
+    pub(super) fn note_reply_before_update(&self, task: TaskId, reply: HealthCheckResult) -> bool {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
-        reached.retain(|id| views.compute.job(*id).is_some_and(|job| job.end.is_none()));
-        reached.extend((reply == HealthCheckResult::Answered).then_some(job));
+        reached.retain(|id| views.compute.task(*id).is_some_and(|task| task.end.is_none()));
+        reached.extend((reply == HealthCheckResult::Answered).then_some(task));
         reply.is_alive()
     }
 
     /// A reply after an update, for its verdict. One from nearby is enough for a server that dropped
     /// strangers before, or that has answered a phone since the command's end.
-    pub(super) fn judge_reply_after_update(&self, job: JobId, addresses: &[IpAddr], reply: HealthCheckResult) -> HealthCheckResult {
+    pub(super) fn judge_reply_after_update(&self, task: TaskId, addresses: &[IpAddr], reply: HealthCheckResult) -> HealthCheckResult {
         if !reply.is_only_nearby() {
             return reply;
         }
         let ended_at = {
             let views = self.host.views();
-            views.compute.job(job).and_then(|job| job.result_of(Step::RunCommand)).map(|done| done.at)
+            views.compute.task(task).and_then(|task| task.result_of(Step::RunCommand)).map(|done| done.at)
         };
-        let was_reached = lock(&self.reached_before_update).contains(&job);
+        let was_reached = lock(&self.reached_before_update).contains(&task);
         let has_served = ended_at.is_some_and(|at| self.has_served_since(addresses, at));
         // `Silent` would say that the PBX was away, and that its trunks must register again.
         if was_reached && !has_served { HealthCheckResult::Unknown } else { HealthCheckResult::Answered }

@@ -106,8 +106,8 @@ impl BackgroundTask for ReconcilerTask {
         self.running.retain(|_, action| !action.is_finished());
         effects.into_iter().for_each(|effect| self.execute(effect));
         let is_at_step =
-            |job| self.running.keys().any(|name| matches!(name, ActionKey::Step(own, ..) if *own == job));
-        self.engines.progress().retain(|job, _| is_at_step(*job));
+            |task| self.running.keys().any(|name| matches!(name, ActionKey::Step(own, ..) if *own == task));
+        self.engines.progress().retain(|task, _| is_at_step(*task));
         // The pause limits the runs while the log advances thousands of times a second. A result
         // does not wait for it.
         let log = async {

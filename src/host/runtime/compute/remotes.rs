@@ -5,7 +5,7 @@ use engine_protocol::{StoredServer, RepositoryAccess};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, Output, PoolRef, Problem, ProblemCode, Rate, Sealed};
-use log_format::ids::{ClusterId, HostId, JobId, PairingId};
+use log_format::ids::{ClusterId, HostId, TaskId, PairingId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Pairing, RemoteReport};
 use projections::plan::manifests::Manifests;
 use projections::plan::remote::{RemoteStep, remote_step};
@@ -40,15 +40,15 @@ impl EngineHost {
     }
 
     /// Carries out the current step of a job that needs a repository or a site.
-    pub(super) async fn run_remote_step(&self, job: JobId) -> Result<Output, Problem> {
+    pub(super) async fn run_remote_step(&self, task: TaskId) -> Result<Output, Problem> {
         let step = {
             let compute = &self.host.views().compute;
             let manifests = Manifests { compute, cluster: self.host.identity.cluster };
-            compute.job(job).and_then(|job| remote_step(manifests, job))
+            compute.task(task).and_then(|task| remote_step(manifests, task))
         };
         match step.ok_or_else(|| Problem::new(ProblemCode::Missing, "its server, pool or target is gone"))? {
             RemoteStep::InRepository(dataset, request) => {
-                self.work_in_repository(job, dataset, request).await
+                self.work_in_repository(task, dataset, request).await
             }
             RemoteStep::Send { site, transfer, manifest, store, keep } => self
                 .send_to_site(&site, &transfer, SiteRequest::Copy { manifest, store, keep })

@@ -9,7 +9,7 @@ use engine_protocol::{
     EngineRequest, EngineResponse, RepositoryAccess, RepositoryFindings, RepositoryRequest, StoredBackup,
 };
 use log_format::event::{Output, Problem, ProblemCode, RepositoryExamined};
-use log_format::ids::JobId;
+use log_format::ids::TaskId;
 use projections::decide::{FoundRecoveryPoint, RemoteReport};
 use projections::plan::manifests::{Manifests, found_copy};
 use tokio::time::timeout;
@@ -73,13 +73,13 @@ impl EngineHost {
 
     pub(super) async fn work_in_repository(
         &self,
-        job: JobId,
+        task: TaskId,
         dataset: String,
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
         let engine_request = EngineRequest::Repository(self.access_to(&dataset).await?, request);
-        let report = |progress| _ = self.progress().insert(job, progress);
-        let answer = self.client_for(job).execute_with_progress(engine_request, report).await?;
+        let report = |progress| _ = self.progress().insert(task, progress);
+        let answer = self.client_for(task).execute_with_progress(engine_request, report).await?;
         if let EngineResponse::Backups(stored) = &answer {
             self.report_tidying(dataset, stored, &RepositoryFindings::default()).await?;
         } else if let EngineResponse::Tidied(stored, findings) = &answer {

@@ -8,8 +8,8 @@ use api::ports::TEST_ACCOUNT_PASSWORD;
 use engine_protocol::{EchoAccount, EngineRequest, EngineResponse, Password, RunConfig, TestCallOrder};
 use futures_util::future::join_all;
 use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
-use log_format::ids::{JobId, ServerId};
-use projections::decide::{Job, Report, TEST_CALL_RETRY, no_test_account_text};
+use log_format::ids::{TaskId, ServerId};
+use projections::decide::{Task, Report, TEST_CALL_RETRY, no_test_account_text};
 use projections::plan::checks::nic_of;
 use tokio::time::{sleep, timeout};
 
@@ -74,13 +74,13 @@ impl EngineHost {
     }
 
     /// Makes the call of an update. The leader rolls that back if its command has broken the call.
-    pub(super) async fn call_for_update(&self, job: JobId, occasion: TestCallOccasion) {
+    pub(super) async fn call_for_update(&self, task: TaskId, occasion: TestCallOccasion) {
         let update = {
             let compute = &self.host.views().compute;
-            compute.job(job).and_then(|job| Some((job.server()?, compute.call_must_work(job))))
+            compute.task(task).and_then(|task| Some((task.server()?, compute.call_must_work(task))))
         };
         if let Some((server, must_work)) = update {
-            self.call_and_report(server, occasion, Some(job), must_work).await;
+            self.call_and_report(server, occasion, Some(task), must_work).await;
         }
     }
 
@@ -88,7 +88,7 @@ impl EngineHost {
         &self,
         server: ServerId,
         occasion: TestCallOccasion,
-        job: Option<JobId>,
+        task: Option<TaskId>,
         should_work: bool,
     ) {
         let mut last = None;
@@ -107,7 +107,7 @@ impl EngineHost {
             sleep(ATTEMPT_PAUSE).await;
         }
         if let Some(call) = last {
-            self.report_test_call(Report::TestCall { server, occasion, job, call }).await;
+            self.report_test_call(Report::TestCall { server, occasion, task, call }).await;
         }
     }
 
@@ -119,22 +119,22 @@ impl EngineHost {
     }
 
     /// Adds the call to the test boot of a restore test, if the copy can have an account for it.
-    pub(super) async fn add_test_call(&self, job: JobId, definition: &mut RunConfig) {
+    pub(super) async fn add_test_call(&self, task: TaskId, definition: &mut RunConfig) {
         let server = {
             let compute = &self.host.views().compute;
-            compute.job(job).filter(|job| compute.may_call_copy(job)).and_then(Job::server)
+            compute.task(task).filter(|task| compute.may_call_copy(task)).and_then(Task::server)
         };
         if let Some(server) = server {
             definition.test_call = self.test_call_order(server).await.ok().map(Box::new);
         }
     }
 
-    pub(super) async fn report_call_to_copy(&self, job: JobId, call: TestCall) {
-        let server = self.host.views().compute.job(job).and_then(Job::server);
+    pub(super) async fn report_call_to_copy(&self, task: TaskId, call: TestCall) {
+        let server = self.host.views().compute.task(task).and_then(Task::server);
         if let Some(server) = server {
             let occasion = TestCallOccasion::RestoreTest;
             let call = calls::rate_test_call(call);
-            self.report_test_call(Report::TestCall { server, occasion, job: Some(job), call }).await;
+            self.report_test_call(Report::TestCall { server, occasion, task: Some(task), call }).await;
         }
     }
 }
@@ -144,7 +144,7 @@ pub(crate) struct TestCallTask {
     engines: Arc<EngineHost>,
     /// When each server was last tried for each task, by the monotonic clock. The log lacks a call
     /// that could not be made, and a retry that has failed as before.
-    tried: BTreeMap<(ServerId, Option<JobId>), Duration>,
+    tried: BTreeMap<(ServerId, Option<TaskId>), Duration>,
 }
 
 impl TestCallTask {
@@ -164,11 +164,11 @@ impl BackgroundTask for TestCallTask {
         {
             let compute = &engines.host.views().compute;
             for server in compute.servers().filter(|server| server.place.host == engines.local_host_id()) {
-                let Some((occasion, job)) = compute.due_test_call(server, now.wall) else { continue };
-                if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(server.id, job)) {
-                    self.tried.insert((server.id, job), now.monotonic);
-                    let should_work = job.is_some() && compute.test_calls(server.id).has_worked;
-                    calls.push(engines.call_and_report(server.id, occasion, job, should_work));
+                let Some((occasion, task)) = compute.due_test_call(server, now.wall) else { continue };
+                if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(server.id, task)) {
+                    self.tried.insert((server.id, task), now.monotonic);
+                    let should_work = task.is_some() && compute.test_calls(server.id).has_worked;
+                    calls.push(engines.call_and_report(server.id, occasion, task, should_work));
                 }
             }
         }

@@ -11,7 +11,7 @@ use api::ports::{GuestSession, UPDATE_COMMAND, UPDATE_OUTPUT};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use engine_protocol::{HealthProbe, HealthCheckResult};
 use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand};
-use log_format::ids::{JobId, ServerId};
+use log_format::ids::{TaskId, ServerId};
 use log_format::time::Timestamp;
 use projections::plan::checks::health_probe_of;
 use sensors::service::Summary;
@@ -53,23 +53,23 @@ async fn is_unchanged(mut watch: GuestSession) -> bool {
 impl EngineHost {
     /// The log cannot tell whether a command had begun when its host's process ended. So only the
     /// process that has seen the last wait of an update end runs its command, and only once.
-    pub(super) fn allow_command(&self, job: JobId) {
+    pub(super) fn allow_command(&self, task: TaskId) {
         let (views, mut due) = (self.host.views(), lock(&self.due_commands));
-        due.retain(|id| views.compute.job(*id).is_some_and(|job| job.end.is_none()));
-        due.insert(job);
+        due.retain(|id| views.compute.task(*id).is_some_and(|task| task.end.is_none()));
+        due.insert(task);
     }
 
-    fn update(&self, job: JobId) -> Result<Update, Problem> {
+    fn update(&self, task: TaskId) -> Result<Update, Problem> {
         let compute = &self.host.views().compute;
-        let found = compute.job(job).and_then(|job| {
-            let server = compute.server(job.server()?)?;
+        let found = compute.task(task).and_then(|task| {
+            let server = compute.server(task.server()?)?;
             Some(Update {
                 server: server.id,
                 addresses: server.profile.addresses().map(|own| own.address).collect(),
                 probe: compute.required_check(server).and_then(|check| health_probe_of(compute, server, check)),
                 boot_limit: server.boot_limit(),
-                command: compute.update_of(job)?.clone(),
-                run: job.command_run().cloned(),
+                command: compute.update_of(task)?.clone(),
+                run: task.command_run().cloned(),
             })
         });
         found.ok_or_else(|| Problem::new(ProblemCode::Missing, "the update is no longer in the log"))
@@ -80,15 +80,15 @@ impl EngineHost {
         self.sensors.get().map(|sensors| sensors.summary(&update.addresses, now)).unwrap_or_default()
     }
 
-    pub(super) async fn run_command(&self, job: JobId) -> Result<Output, Problem> {
-        if !lock(&self.due_commands).remove(&job) {
+    pub(super) async fn run_command(&self, task: TaskId) -> Result<Output, Problem> {
+        if !lock(&self.due_commands).remove(&task) {
             return Err(failed("the command was interrupted, since Palisade was restarted on its host"));
         }
-        let update = self.update(job)?;
+        let update = self.update(task)?;
         let opened = self.secrets.open(update.command.words.clone(), UPDATE_COMMAND.to_owned()).await;
         let words = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
-        let answers = self.note_reply_before_update(job, self.check_health(update.server, update.probe.clone()).await);
+        let answers = self.note_reply_before_update(task, self.check_health(update.server, update.probe.clone()).await);
         let (before, mut output, mut silent_at) =
             (serving(answers, &self.summary_of(&update)), Vec::new(), None);
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
@@ -151,21 +151,21 @@ impl EngineHost {
         sealed.inspect_err(|error| tracing::warn!("cannot keep the output of an update: {error}")).ok()
     }
 
-    pub(super) async fn await_service(&self, job: JobId) -> Result<Output, Problem> {
-        let update = self.update(job)?;
+    pub(super) async fn await_service(&self, task: TaskId) -> Result<Output, Problem> {
+        let update = self.update(task)?;
         let run = update.run.as_ref().ok_or_else(|| failed("the command has not ended"))?;
         let (mut wait, began) = (Wait::new(run, update.boot_limit), self.host.clocks.now().monotonic);
         loop {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.check_health(update.server, update.probe.clone()).await;
             let drops_unknown_sources = reply == HealthCheckResult::Nearby;
-            let reply = self.judge_reply_after_update(job, &update.addresses, reply);
+            let reply = self.judge_reply_after_update(task, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
                 verdict.map_err(failed)?;
                 // Its phones have vouched for it, and a new firewall in the guest would only drop the call.
                 if !drops_unknown_sources {
-                    self.call_for_update(job, TestCallOccasion::Update).await;
+                    self.call_for_update(task, TestCallOccasion::Update).await;
                 }
                 return Ok(Output::Done);
             }

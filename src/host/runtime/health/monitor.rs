@@ -307,7 +307,7 @@ impl ServiceMonitor {
         poll.reports.extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
         let recounted = compute.task_with_older_count(server, &back, now.wall);
-        poll.reports.extend(recounted.map(|job| Report::PhonesBack(job.id, back.clone())));
+        poll.reports.extend(recounted.map(|task| Report::PhonesBack(task.id, back.clone())));
         poll.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
     }
 
@@ -396,7 +396,7 @@ impl ServiceMonitor {
             && (watched.has_restarted || !has_come_live(compute, server.id, now.wall));
         if is_young {
             let last =
-                compute.last_interruption(server, now.wall).and_then(|job| compute.outages().of_job(job.id));
+                compute.last_interruption(server, now.wall).and_then(|task| compute.outages().of_task(task.id));
             // A later run has its own data.
             let last = last.filter(|record| {
                 record
@@ -522,7 +522,7 @@ pub(super) fn has_come_live(compute: &Compute, id: ServerId, now: Timestamp) -> 
     compute
         .server(id)
         .and_then(|server| compute.last_interruption(server, now))
-        .is_some_and(|job| job.arrival().is_some())
+        .is_some_and(|task| task.arrival().is_some())
 }
 
 fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {

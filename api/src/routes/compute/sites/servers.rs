@@ -5,10 +5,10 @@ use std::sync::Arc;
 use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{AddressList, JobKind, RecoveryPoint, Privilege, SourceState, Text};
+use log_format::event::{AddressList, TaskKind, RecoveryPoint, Privilege, SourceState, Text};
 use log_format::ids::ServerId;
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, Expiry, Job, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
+    CommandBody, Compute, ComputeCommand, Expiry, Task, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
 };
 use warp::reply::Response;
 
@@ -92,9 +92,9 @@ async fn start_for_each(
 }
 
 /// Follows the server's open task that `does_it` selects, or else submits the command.
-fn follow_or(compute: &Compute, id: ServerId, does_it: fn(&Job) -> bool, command: RemoteCommand) -> ServerAction {
-    let open = compute.open_jobs().find(|job| job.server() == Some(id) && does_it(job));
-    open.map_or_else(|| ServerAction::Submit(Box::new(ComputeCommand::Remote(command))), |job| ServerAction::Follow(job.id))
+fn follow_or(compute: &Compute, id: ServerId, does_it: fn(&Task) -> bool, command: RemoteCommand) -> ServerAction {
+    let open = compute.open_tasks().find(|task| task.server() == Some(id) && does_it(task));
+    open.map_or_else(|| ServerAction::Submit(Box::new(ComputeCommand::Remote(command))), |task| ServerAction::Follow(task.id))
 }
 
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
@@ -140,7 +140,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         }
         let ids = || compute.points_from_site(id).map(|point| point.id);
         let point = point.as_ref().map(|typed| find_by_prefix("recovery point", ids(), typed)).transpose()?;
-        let is_takeover = |job: &Job| matches!(job.work, JobKind::Restore { .. });
+        let is_takeover = |task: &Task| matches!(task.work, TaskKind::Restore { .. });
         Ok(follow_or(compute, id, is_takeover, RemoteCommand::TakeOver(id, point)))
     })
     .await?;
@@ -153,8 +153,8 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
 
 fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
     let change = |id: ServerId| {
-        let restored = compute.jobs().filter(|job| job.server() == Some(id)).filter_map(|job| {
-            if let JobKind::Restore { point, .. } = job.work { Some((job.started_at, point)) } else { None }
+        let restored = compute.tasks().filter(|task| task.server() == Some(id)).filter_map(|task| {
+            if let TaskKind::Restore { point, .. } = task.work { Some((task.started_at, point)) } else { None }
         });
         let (_, from) = restored.max()?;
         let point: &RecoveryPoint = compute.points_from_site(id).find(|point| point.id == from)?;
@@ -223,9 +223,9 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo(id, to));
         // A failback whose host has fallen silent gives way to another one.
         let is_stuck = compute
-            .open_jobs()
-            .any(|job| job.server() == Some(id) && job.is_replacing_volume() && compute.is_away(job.at.host));
-        Ok(follow_or(compute, id, if is_stuck { |_| false } else { Job::is_failback }, command))
+            .open_tasks()
+            .any(|task| task.server() == Some(id) && task.is_replacing_volume() && compute.is_away(task.at.host));
+        Ok(follow_or(compute, id, if is_stuck { |_| false } else { Task::is_failback }, command))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }

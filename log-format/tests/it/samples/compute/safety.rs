@@ -29,8 +29,8 @@ pub(super) fn sequences() -> Vec<Event> {
             grace_seconds: Some(90),
         }
         .into(),
-        JobCharged { job: JOB }.into(),
-        JobStepDone { job: JOB, step: Step::Snapshot, output: Output::Measured(1 << 30) }.into(),
+        TaskCharged { task: TASK }.into(),
+        TaskStepDone { task: TASK, step: Step::Snapshot, output: Output::Measured(1 << 30) }.into(),
         VolumeMeasured { subject: subject(), bytes: 1 << 30 }.into(),
         ServerRemembered { server: SERVER, profile: profile(BackupExclusion::Never) }.into(),
         BillingZoneSet { time_zone: "Europe/Berlin".to_owned() }.into(),
@@ -41,7 +41,7 @@ pub(super) fn sequences() -> Vec<Event> {
             .into(),
         PhonesCounted {
             subject: subject(),
-            job: JOB,
+            task: TASK,
             count: PhonesBack {
                 phones: 420,
                 back: 412,
@@ -189,7 +189,7 @@ pub(super) fn batches() -> Vec<Event> {
         BatchItemState::Failed(Problem::new(ProblemCode::Missing, "no pool")),
         BatchItemState::Cancelled,
     ];
-    let items = states.map(|state| BatchItem { server: SERVER, job: Some(JOB), state }).into();
+    let items = states.map(|state| BatchItem { server: SERVER, task: Some(TASK), state }).into();
     let later = [BatchAdvanced { batch, items, by: by.clone() }.into(), BatchCancelled { batch }.into()];
     let released = BatchAction::ALL.into_iter().filter(|action| *action != BatchAction::Update);
     released.map(ordered).chain(later).collect()
@@ -209,19 +209,19 @@ pub(super) fn shared_pools() -> Vec<Event> {
     });
     let left = |remains| Leftover { place: place(1), server: SERVER, remains };
     vec![
-        JobStarted {
-            job: JOB,
+        TaskStarted {
+            task: TASK,
             subject: None,
             at: place(1),
-            work: JobKind::MakePool { kind, site },
+            work: TaskKind::MakePool { kind, site },
             by: Actor::System,
         }
         .into(),
         HostCapabilitiesReported { host: HostId::new(1), capabilities, lease_seconds: 20 }.into(),
-        JobPlanned { job: JOB, steps: vec![Step::Detach, Step::Attach], cause: None }.into(),
-        JobStepDone { job: JOB, step: Step::Fence, output: Output::Fenced(vec!["192.0.2.9:0/7".to_owned()]) }
+        TaskPlanned { task: TASK, steps: vec![Step::Detach, Step::Attach], cause: None }.into(),
+        TaskStepDone { task: TASK, step: Step::Fence, output: Output::Fenced(vec!["192.0.2.9:0/7".to_owned()]) }
             .into(),
-        LeftoversNoted { job: Some(JOB), leftovers: vec![left(LeftoverKind::Attachment(Epoch::new(2)))] }
+        LeftoversNoted { task: Some(TASK), leftovers: vec![left(LeftoverKind::Attachment(Epoch::new(2)))] }
             .into(),
         LeftoverRemoved { leftover: left(LeftoverKind::SecondVolume(Epoch::new(2))) }.into(),
         LeftoverRemoved { leftover: left(LeftoverKind::Image(Epoch::new(2), Some(POINT))) }.into(),
@@ -267,11 +267,11 @@ pub(super) fn fencing() -> Vec<Event> {
 
 pub(super) fn pool_care() -> Vec<Event> {
     let replace = PoolChange::Replace { old: "missing".to_owned(), new: "/dev/sdc".to_owned() };
-    let started = |change| JobStarted {
-        job: JOB,
+    let started = |change| TaskStarted {
+        task: TASK,
         subject: None,
         at: place(1),
-        work: JobKind::ChangePool(change),
+        work: TaskKind::ChangePool(change),
         by: Actor::System,
     };
     vec![started(PoolChange::Scrub).into(), started(replace).into()]

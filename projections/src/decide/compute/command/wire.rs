@@ -10,7 +10,7 @@ use log_format::event::{
     BackupExclusion, Dataset, FailoverPolicy, GuestAccess, ImageOffer, NetworkPolicy, NetworkServices,
     PoolChange, PoolRef, PoolSite, Resource, Schedule, StoreKind, ServerNetwork, ServerOption,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -62,7 +62,7 @@ pub(super) enum WireCommand {
     RestoreTestOnHost(ServerId, HostId),
     RestoreTest(RecoveryPointId),
     RemovePoint(RecoveryPointId),
-    Cancel(JobId),
+    Cancel(TaskId),
     AddSchedule(Schedule),
     ChangeSchedule(Schedule),
     RemoveSchedule(String),

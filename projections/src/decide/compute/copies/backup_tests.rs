@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, JobKind, JobOutcome, RecoveryPoint, SnapshotPurpose};
+use log_format::event::{Event, TaskKind, TaskOutcome, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::copies::TestTimes;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
@@ -68,7 +68,7 @@ impl Compute {
     fn has_time_for_restore_test(&self, host: HostId, now: Timestamp) -> bool {
         self.rests_until.get(&host).is_none_or(|until| *until <= now)
             && !self.is_away(host)
-            && self.open_jobs().all(|job| job.at.host != host || !matches!(job.work, JobKind::RestoreTest { .. }))
+            && self.open_tasks().all(|task| task.at.host != host || !matches!(task.work, TaskKind::RestoreTest { .. }))
     }
 
     /// The backups that wait for a proof, each with the time since which it does.
@@ -87,15 +87,15 @@ impl Compute {
     }
 
     /// Applies the end of a job. A test boot that a person has asked for counts too.
-    pub(in crate::decide::compute) fn note_test_boot(&mut self, job: &Job, at: Timestamp) {
+    pub(in crate::decide::compute) fn note_test_boot(&mut self, task: &Task, at: Timestamp) {
         let Some(RecoveryPoint { server, purpose: SnapshotPurpose::Backup(dataset), .. }) =
-            self.point_booted_by(job).cloned()
+            self.point_booted_by(task).cloned()
         else {
             return;
         };
-        self.rests_until.insert(job.at.host, at.after(DAY.min(at.since(job.started_at) * REST_FACTOR)));
+        self.rests_until.insert(task.at.host, at.after(DAY.min(at.since(task.started_at) * REST_FACTOR)));
         if let Some(times) = self.servers.get_mut(&server).and_then(|server| server.backup_tests.get_mut(&dataset)) {
-            let has_passed = matches!(job.end, Some((_, JobOutcome::Completed)));
+            let has_passed = matches!(task.end, Some((_, TaskOutcome::Completed)));
             (times.tried_at, times.passed_at) = (Some(at), has_passed.then_some(at).or(times.passed_at));
         }
     }

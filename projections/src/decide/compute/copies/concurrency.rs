@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use log_format::event::{JobKind, PoolRef, SnapshotPurpose};
+use log_format::event::{TaskKind, PoolRef, SnapshotPurpose};
 use log_format::ids::HostId;
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 /// The most copies of changes that one host sends at once, and the most that it receives.
@@ -41,23 +41,23 @@ impl Compute {
         if has_base { TransferKind::Incremental } else { TransferKind::Full }
     }
 
-    fn transfer_kind_of(&self, job: &Job) -> Option<TransferKind> {
-        let JobKind::Copy { to, purpose, .. } = &job.work else { return None };
-        Some(self.transfer_kind_of_copy(self.server(job.server()?)?, to, purpose))
+    fn transfer_kind_of(&self, task: &Task) -> Option<TransferKind> {
+        let TaskKind::Copy { to, purpose, .. } = &task.work else { return None };
+        Some(self.transfer_kind_of_copy(self.server(task.server()?)?, to, purpose))
     }
 
     /// Whether a server is being sent whole to another host.
     pub(super) fn has_full_replication(&self) -> bool {
-        self.open_jobs().any(|job| {
-            matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
-                && self.transfer_kind_of(job) == Some(TransferKind::Full)
+        self.open_tasks().any(|task| {
+            matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
+                && self.transfer_kind_of(task) == Some(TransferKind::Full)
         })
     }
 
     /// Whether a further copy of a server may go to a site.
     pub(super) fn may_start_copy_to_site(&self, site: &String, server: &Server, transfer_kind: TransferKind) -> bool {
-        let copies = Vec::from_iter(self.open_jobs().filter(|job| job.site.as_ref() == Some(site)));
-        let full = copies.iter().filter(|job| self.transfer_kind_of(job) == Some(TransferKind::Full)).count();
+        let copies = Vec::from_iter(self.open_tasks().filter(|task| task.site.as_ref() == Some(site)));
+        let full = copies.iter().filter(|task| self.transfer_kind_of(task) == Some(TransferKind::Full)).count();
         copies.len() < MAX_COPIES_PER_SITE
             && (transfer_kind == TransferKind::Incremental || full < MAX_FULL_COPIES)
             && has_share(&copies, server)
@@ -65,7 +65,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(super) fn is_slow(&self, copy: &Job) -> bool {
+    pub(super) fn is_slow(&self, copy: &Task) -> bool {
         let plan = copy.run().and_then(|run| self.compute.run(run)).map(|(plan, _)| plan);
         let half_cycle =
             plan.map_or(SLOW_AFTER, |plan| Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30));
@@ -74,29 +74,29 @@ impl Rules<'_> {
 
     /// Whether a server's host may send a further copy.
     pub(super) fn may_send(&self, server: &Server, transfer_kind: TransferKind) -> bool {
-        self.may_start_copy(|job| job.at.host == server.place.host, server, transfer_kind)
+        self.may_start_copy(|task| task.at.host == server.place.host, server, transfer_kind)
     }
 
     pub(super) fn may_receive(&self, host: HostId, server: &Server, transfer_kind: TransferKind) -> bool {
-        self.may_start_copy(|job| job.work.target().is_some_and(|to| to.host == host), server, transfer_kind)
+        self.may_start_copy(|task| task.work.target().is_some_and(|to| to.host == host), server, transfer_kind)
     }
 
     /// As many slow copies as a queue may have do not count.
-    fn may_start_copy(&self, is_of_host: impl Fn(&Job) -> bool, server: &Server, transfer_kind: TransferKind) -> bool {
-        let copies = self.compute.open_jobs().filter(|job| is_of_host(job));
-        let copies = copies.filter(|job| self.compute.transfer_kind_of(job) == Some(transfer_kind));
+    fn may_start_copy(&self, is_of_host: impl Fn(&Task) -> bool, server: &Server, transfer_kind: TransferKind) -> bool {
+        let copies = self.compute.open_tasks().filter(|task| is_of_host(task));
+        let copies = copies.filter(|task| self.compute.transfer_kind_of(task) == Some(transfer_kind));
         #[cfg(bug = "copies_unbounded")]
         let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
         let copies = Vec::from_iter(copies);
         let most = if transfer_kind == TransferKind::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
-        let slow = copies.iter().filter(|job| self.is_slow(job)).count();
+        let slow = copies.iter().filter(|task| self.is_slow(task)).count();
         copies.len() < most + slow.min(most) && has_share(&copies, server)
     }
 }
 
 /// Whether a server's customer may have a further copy beside these.
-fn has_share(copies: &[&Job], server: &Server) -> bool {
+fn has_share(copies: &[&Task], server: &Server) -> bool {
     let customer = &server.profile.customer;
     customer == SYSTEM
-        || copies.iter().filter(|job| job.is_of_customer(customer)).count() < MAX_COPIES_PER_CUSTOMER
+        || copies.iter().filter(|task| task.is_of_customer(customer)).count() < MAX_COPIES_PER_CUSTOMER
 }

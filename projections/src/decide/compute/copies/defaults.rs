@@ -101,7 +101,7 @@ impl Compute {
             let mut jobs = self.plans().filter(|plan| plan.schedule.destination.is_host());
             (has_newer || (server.safety.copies.is_none() && !jobs.any(|plan| plan.selects(server))))
                 && self.outage_of(server).is_none()
-                && !self.open_jobs().any(|job| job.reads() == Some(server.id))
+                && !self.open_tasks().any(|task| task.reads() == Some(server.id))
         };
         if !retired.is_empty() && is_needless() { retired } else { Vec::new() }
     }

@@ -6,7 +6,7 @@ use log_format::ids::{HostId, ServerId};
 
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
@@ -95,7 +95,7 @@ impl Compute {
     /// Whether a server has its volume, and its host has answered the last start or stop.
     fn is_settled(&self, server: &Server) -> bool {
         server.is_reconciled
-            && !self.open_jobs().any(|job| job.server() == Some(server.id) && job.controls_start_and_stop())
+            && !self.open_tasks().any(|task| task.server() == Some(server.id) && task.controls_start_and_stop())
     }
 
     /// A server has one copy at a time, and the one that lets it fail over comes first.
@@ -115,10 +115,10 @@ impl Compute {
             && !server.safety.copy_job().and_then(|job| self.plan(job)).is_some_and(comes_first)
     }
 
-    pub(in crate::decide::compute) fn note_copy_target(&mut self, job: &Job) {
-        let name = job.run().and_then(|run| self.run(run)).map(|(plan, _)| plan.schedule.name.clone());
+    pub(in crate::decide::compute) fn note_copy_target(&mut self, task: &Task) {
+        let name = task.run().and_then(|run| self.run(run)).map(|(plan, _)| plan.schedule.name.clone());
         let plan = name.and_then(|name| self.plans.get_mut(&name));
-        if let (Some(plan), Some(server), Some(to)) = (plan, job.server(), job.work.target()) {
+        if let (Some(plan), Some(server), Some(to)) = (plan, task.server(), task.work.target()) {
             plan.replaced.remove(&server);
             plan.copied_to.extend(
                 (plan.follows_defaults || plan.schedule.destination.is_host()).then_some((server, to.host)),
@@ -164,7 +164,7 @@ impl Rules<'_> {
                 let has_twin = there.clone().any(|other| other.id == point.id && is_stand_in(other));
                 point.place == server.place && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
             }
-            SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_job(point),
+            SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_task(point),
             SnapshotPurpose::Backup(_)
             | SnapshotPurpose::Diverged
             | SnapshotPurpose::Deleted

@@ -1,7 +1,7 @@
 //! Data that a server has left behind on a former host, until a person has looked at it.
 
 use log_format::event::{Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, SnapshotPurpose, ServerSpec};
-use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -24,10 +24,10 @@ impl Compute {
         self.server(server).map(|server| &server.profile).or(self.abandoned.get(&point).map(|(_, spec)| spec))
     }
 
-    pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, job: Option<JobId>) {
+    pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, task: Option<TaskId>) {
         let Some(point) = leftover.remains.kept_as() else { return };
         let own = || self.granted_to(leftover.server).filter(|_| self.has(Feature::GatewayFencing)).cloned();
-        let spec = job.and_then(|job| self.job(job)?.profile.clone()).or_else(own);
+        let spec = task.and_then(|task| self.task(task)?.profile.clone()).or_else(own);
         self.abandoned.extend(spec.map(|spec| (point, (leftover.server, spec))));
     }
 
@@ -57,10 +57,10 @@ impl Rules<'_> {
         &self,
         leftover: &Leftover,
         id: RecoveryPointId,
-        job: Option<JobId>,
+        task: Option<TaskId>,
     ) -> Option<Event> {
         let profile = self.compute.spec_of_abandoned(leftover.server, id)?.clone();
-        let left_at = job.and_then(|job| self.compute.job(job)?.end.as_ref()).map(|(at, _)| *at);
+        let left_at = task.and_then(|task| self.compute.task(task)?.end.as_ref()).map(|(at, _)| *at);
         let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
         let (server, place, purpose) = (leftover.server, leftover.place.clone(), SnapshotPurpose::Diverged);
         Some(RecoveryPointKept { point: RecoveryPoint { server, id, place, purpose, taken_at, profile } }.into())

@@ -49,8 +49,8 @@ impl Rules<'_> {
         let point = RecoveryPoint { purpose: SnapshotPurpose::Diverged, ..copy.clone() };
         let mut events = vec![RecoveryPointKept { point }.into()];
         // A takeover from this copy must not replace it with the older volume.
-        let takeover = self.compute.open_jobs().find(|job| job.source_point() == Some(copy.id));
-        events.extend(takeover.and_then(|job| self.skip_last_changes(job)).unwrap_or_default());
+        let takeover = self.compute.open_tasks().find(|task| task.source_point() == Some(copy.id));
+        events.extend(takeover.and_then(|task| self.skip_last_changes(task)).unwrap_or_default());
         events
     }
 }

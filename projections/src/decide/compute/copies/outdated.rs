@@ -1,9 +1,9 @@
 //! Copies of data that their server no longer has, since it has got another volume. No failover
 //! goes back to one, and the server's jobs do not wait for their next time.
 
-use log_format::event::{Destination, JobKind, RecoveryPoint};
+use log_format::event::{Destination, TaskKind, RecoveryPoint};
 
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
@@ -14,17 +14,17 @@ impl Compute {
     }
 
     /// Applies a completed job that has made a volume from a snapshot.
-    pub(in crate::decide::compute) fn note_use_of_point(&mut self, job: &Job) {
-        let (Some(server), Some(used)) = (job.server(), job.source_point()) else { return };
+    pub(in crate::decide::compute) fn note_use_of_point(&mut self, task: &Task) {
+        let (Some(server), Some(used)) = (task.server(), task.source_point()) else { return };
         let is_newer_than_disk = self.facts.get(&used).is_some_and(|facts| facts.is_newer_than_disk);
-        if is_newer_than_disk || matches!(job.work, JobKind::Restore { .. } | JobKind::Rollback { .. }) {
+        if is_newer_than_disk || matches!(task.work, TaskKind::Restore { .. } | TaskKind::Rollback { .. }) {
             self.note_seen(used);
         }
-        if !job.has_own_epoch() {
+        if !task.has_own_epoch() {
             return;
         }
         // The points before that of a takeover are still earlier states of the server.
-        let last_good = self.facts.get(&used).filter(|_| job.changes_host()).map(|facts| facts.order);
+        let last_good = self.facts.get(&used).filter(|_| task.changes_host()).map(|facts| facts.order);
         for point in self.points.get(&server).into_iter().flatten() {
             self.facts.entry(point.id).and_modify(|facts| {
                 facts.is_outdated = point.id != used && (facts.is_outdated || last_good < Some(facts.order));

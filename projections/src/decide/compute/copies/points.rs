@@ -2,17 +2,17 @@
 //! in line with the pools' contents.
 
 use log_format::event::{
-    Dataset, Event, Feature, JobKind, JobOutcome, Output, RecoveryPoint, RecoveryPointTested, RecoveryPointLost, RecoveryPointMeasured,
+    Dataset, Event, Feature, TaskKind, TaskOutcome, Output, RecoveryPoint, RecoveryPointTested, RecoveryPointLost, RecoveryPointMeasured,
     PoolRef, Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
 };
-use log_format::ids::{HostId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::copies::{RestoreTestResult, RecoveryPointFacts, TestTimes};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.
 const MAX_LOST_POINTS_PER_ENTRY: usize = 256;
@@ -38,7 +38,7 @@ impl Compute {
 
     /// Whether a test boot of this snapshot is in progress.
     pub fn is_being_tested(&self, point: RecoveryPointId) -> bool {
-        self.open_jobs().any(|job| job.work == JobKind::RestoreTest { point })
+        self.open_tasks().any(|task| task.work == TaskKind::RestoreTest { point })
     }
 
     /// The points of the same server that are kept for the same reason in the same pool, the newest
@@ -85,24 +85,24 @@ impl Compute {
     }
 
     /// The job that created a snapshot. Both have the same id.
-    fn job_that_created(&self, point: RecoveryPointId) -> Option<&Job> {
-        self.job(JobId::new(point.get()))
+    fn task_that_created(&self, point: RecoveryPointId) -> Option<&Task> {
+        self.task(TaskId::new(point.get()))
     }
 
     pub(in crate::decide::compute) fn keep_point(&mut self, point: &RecoveryPoint, at: Timestamp) {
         let point = &self.with_reachability(point);
         self.usage.note_server(&point.profile.customer, point.server, at);
-        let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
+        let asked = self.task_that_created(point.id).and_then(|task| task.output_of(Step::Snapshot));
         let order = self.revision();
         let answered_sip = asked.is_some_and(Output::has_answered);
         let was_reached = asked == Some(&Output::Reached);
         let is_unseen = point.purpose == SnapshotPurpose::Diverged
-            || self.job_that_created(point.id).is_some_and(Job::is_failback);
+            || self.task_that_created(point.id).is_some_and(Task::is_failback);
         let is_outdated =
             matches!(point.purpose, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.server).is_some();
-        let is_at_work = |job: &Job| job.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
+        let is_at_work = |task: &Task| task.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
         let is_found = matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
-            && !self.job_that_created(point.id).is_some_and(is_at_work);
+            && !self.task_that_created(point.id).is_some_and(is_at_work);
         // A backup that had expired, and that its repository has kept, returns to its old place.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
@@ -111,7 +111,7 @@ impl Compute {
         let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
         let is_before_update =
-            self.job_that_created(point.id).is_some_and(|job| matches!(job.work, JobKind::Update { .. }));
+            self.task_that_created(point.id).is_some_and(|task| matches!(task.work, TaskKind::Update { .. }));
         let facts = RecoveryPointFacts {
             order,
             answered_sip,
@@ -168,8 +168,8 @@ impl Compute {
         let Some(facts) = self.facts.get_mut(&checked.point) else { return };
         let is_first = facts.restore_test.replace(RestoreTestResult { at, problem: checked.problem.clone() }).is_none();
         let run = self
-            .job_that_created(checked.point)
-            .and_then(Job::run)
+            .task_that_created(checked.point)
+            .and_then(Task::run)
             .filter(|_| is_first && checked.problem.is_some());
         if let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
             run.tally.failed_restore_tests += 1;
@@ -218,16 +218,16 @@ impl Rules<'_> {
         events.extend(self.keep_newer_copy(server, &lost));
         // End at most one job: each ending is computed from the state before this log entry, so
         // several could conflict.
-        let wanted = |job: &Job| {
-            let is_there = if let JobKind::Rollback { from, .. } = &job.work {
-                *from == place && !job.is_replacing_volume()
+        let wanted = |task: &Task| {
+            let is_there = if let TaskKind::Rollback { from, .. } = &task.work {
+                *from == place && !task.is_replacing_volume()
             } else {
-                job.work.target().unwrap_or(&job.at) == &place && job.output_of(Step::MakeVolume).is_none()
+                task.work.target().unwrap_or(&task.at) == &place && task.output_of(Step::MakeVolume).is_none()
             };
-            lost.iter().copied().find(|point| is_there && job.source_point() == Some(point.id))
+            lost.iter().copied().find(|point| is_there && task.source_point() == Some(point.id))
         };
-        if let Some((job, point)) = self.compute.open_jobs().find_map(|job| Some((job, wanted(job)?))) {
-            events.extend(self.end(job, JobOutcome::Failed(self.lost_point_problem(point, ids))));
+        if let Some((task, point)) = self.compute.open_tasks().find_map(|task| Some((task, wanted(task)?))) {
+            events.extend(self.end(task, TaskOutcome::Failed(self.lost_point_problem(point, ids))));
         }
         events
     }

@@ -2,7 +2,7 @@
 //! that have lost that protection.
 
 use log_format::event::{
-    BackupExclusion, Event, Feature, JobKind, RecoveryPoint, Problem, Selection, SnapshotPurpose,
+    BackupExclusion, Event, Feature, TaskKind, RecoveryPoint, Problem, Selection, SnapshotPurpose,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -197,9 +197,9 @@ impl Compute {
     /// From when the backups of a server that is being removed age. Only a deletion makes them
     /// expire, or the failed attempt to undo one. That job has ended in the same log entry.
     fn start_of_expiry(&self, id: ServerId) -> Option<Timestamp> {
-        let job = self.job(*self.ended.back()?)?;
-        let is_deletion = job.server() == Some(id) && (job.work == JobKind::Delete || self.is_undelete(job));
-        let (ended_at, _) = job.end.as_ref()?;
+        let task = self.task(*self.ended.back()?)?;
+        let is_deletion = task.server() == Some(id) && (task.work == TaskKind::Delete || self.is_undelete(task));
+        let (ended_at, _) = task.end.as_ref()?;
         (is_deletion && self.has(Feature::RetentionByTime)).then_some(*ended_at)
     }
 }

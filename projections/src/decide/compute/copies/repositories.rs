@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, JobKind, JobOutcome, RecoveryPoint, RecoveryPointKept,
+    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, TaskKind, TaskOutcome, RecoveryPoint, RecoveryPointKept,
     RecoveryPointLost, RecoveryPointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
 };
 use log_format::ids::RecoveryPointId;
@@ -22,7 +22,7 @@ use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::copies::RepositoryState;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState};
 use crate::decide::compute::values::check_path;
 
@@ -77,36 +77,36 @@ impl Compute {
     }
 
     /// The dataset whose repository a new job uses.
-    pub(in crate::decide::compute) fn repository_used_by(&self, job: &Job) -> Option<String> {
-        if let JobKind::Tidy(dataset) = &job.work {
+    pub(in crate::decide::compute) fn repository_used_by(&self, task: &Task) -> Option<String> {
+        if let TaskKind::Tidy(dataset) = &task.work {
             return Some(dataset.clone());
         }
-        if let JobKind::Copy { purpose, .. } = &job.work {
+        if let TaskKind::Copy { purpose, .. } = &task.work {
             return self.repository_for(purpose).cloned();
         }
-        let id = job.source_point()?;
-        let mut copies = self.points_of(job.reads()?).iter().filter(|point| point.id == id);
+        let id = task.source_point()?;
+        let mut copies = self.points_of(task.reads()?).iter().filter(|point| point.id == id);
         copies.find_map(|point| self.repository_of(point)).cloned()
     }
 
     /// Whether a job has to wait, since its repository is being tidied.
-    pub fn awaits_repository(&self, job: &Job) -> bool {
-        let tidies = |other: &Job| {
-            other.id != job.id && matches!(other.work, JobKind::Tidy(_)) && other.repository == job.repository
+    pub fn awaits_repository(&self, task: &Task) -> bool {
+        let tidies = |other: &Task| {
+            other.id != task.id && matches!(other.work, TaskKind::Tidy(_)) && other.repository == task.repository
         };
-        job.repository.is_some() && self.open_jobs().any(tidies)
+        task.repository.is_some() && self.open_tasks().any(tidies)
     }
 
     /// Whether a job tidies a repository from which a person wants a server back. The first
     /// tidying goes on, since it lists the backups.
-    pub(in crate::decide::compute) fn holds_up_restore(&self, job: &Job) -> bool {
-        let JobKind::Tidy(name) = &job.work else { return false };
-        let restores = |other: &Job| {
-            other.repository == job.repository
+    pub(in crate::decide::compute) fn holds_up_restore(&self, task: &Task) -> bool {
+        let TaskKind::Tidy(name) = &task.work else { return false };
+        let restores = |other: &Task| {
+            other.repository == task.repository
                 && other.source_point().is_some()
-                && !matches!(other.work, JobKind::RestoreTest { .. })
+                && !matches!(other.work, TaskKind::RestoreTest { .. })
         };
-        self.repository(name).is_some_and(|state| state.tidied_at.is_some()) && self.open_jobs().any(restores)
+        self.repository(name).is_some_and(|state| state.tidied_at.is_some()) && self.open_tasks().any(restores)
     }
 
     /// Whether a job or a run uses the repository of a dataset now.
@@ -116,7 +116,7 @@ impl Compute {
                 matches!(&run.settings.0, log_format::event::Destination::Dataset(name) if name == dataset)
             })
         };
-        self.open_jobs().any(|job| job.repository.as_deref() == Some(dataset)) || self.plans().any(runs)
+        self.open_tasks().any(|task| task.repository.as_deref() == Some(dataset)) || self.plans().any(runs)
     }
 
     fn is_time_for_tidying(&self, state: &RepositoryState, now: Timestamp) -> bool {
@@ -225,35 +225,35 @@ impl Compute {
     }
 
     /// Applies the start of a job, or its end, to the repository that it uses.
-    pub(in crate::decide::compute) fn note_job_in_repository(&mut self, job: &Job) {
+    pub(in crate::decide::compute) fn note_task_in_repository(&mut self, task: &Task) {
         let knows_checks = self.has(Feature::RepositoryChecks);
         let knows_nights = self.has(Feature::NightWork);
-        let Some(state) = job.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
+        let Some(state) = task.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
             return;
         };
-        match (matches!(job.work, JobKind::Tidy(_)), job.end.as_ref().map(|(_, outcome)| outcome)) {
+        match (matches!(task.work, TaskKind::Tidy(_)), task.end.as_ref().map(|(_, outcome)| outcome)) {
             (true, None) => {
                 (state.needs_tidying, state.checks.reading) = (false, None);
                 if state.tidied_at.is_none() {
-                    state.checks.times.since = job.started_at;
+                    state.checks.times.since = task.started_at;
                 }
             }
-            (false, Some(JobOutcome::Failed(problem))) if knows_checks && is_damage(problem) => {
+            (false, Some(TaskOutcome::Failed(problem))) if knows_checks && is_damage(problem) => {
                 state.checks.suspect_all(problem)
             }
-            (true, Some(JobOutcome::Completed)) => {
-                (state.is_open, state.problem, state.tidied_at) = (true, None, Some(job.started_at));
-                state.state_due_at = state.state_due_at.into_iter().chain([job.started_at]).min();
-                state.expired.retain(|_, expired_at| job.started_at < *expired_at);
+            (true, Some(TaskOutcome::Completed)) => {
+                (state.is_open, state.problem, state.tidied_at) = (true, None, Some(task.started_at));
+                state.state_due_at = state.state_due_at.into_iter().chain([task.started_at]).min();
+                state.expired.retain(|_, expired_at| task.started_at < *expired_at);
             }
-            (true, Some(JobOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
-            (true, Some(JobOutcome::Cancelled(Actor::System))) if knows_nights => {
+            (true, Some(TaskOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
+            (true, Some(TaskOutcome::Cancelled(Actor::System))) if knows_nights => {
                 state.needs_tidying = true;
                 state.checks.postpone();
             }
-            (false, Some(JobOutcome::Completed)) if job.run().is_some() => {
+            (false, Some(TaskOutcome::Completed)) if task.run().is_some() => {
                 state.needs_tidying = true;
-                let ended_at = job.end.as_ref().map(|(at, _)| *at).filter(|_| knows_nights);
+                let ended_at = task.end.as_ref().map(|(at, _)| *at).filter(|_| knows_nights);
                 state.state_due_at = state.state_due_at.into_iter().chain(ended_at).min();
             }
             (_, Some(_) | None) => {}
@@ -340,12 +340,12 @@ impl Rules<'_> {
     /// Removes a new dataset whose repository could not be opened.
     pub(in crate::decide::compute) fn remove_unopened_repository(
         &self,
-        job: &Job,
-        ending: &JobOutcome,
+        task: &Task,
+        ending: &TaskOutcome,
     ) -> Option<Event> {
-        let JobKind::Tidy(name) = &job.work else { return None };
+        let TaskKind::Tidy(name) = &task.work else { return None };
         let is_new = self.compute.repository(name).is_some_and(|state| !state.is_open);
-        (is_new && *ending != JobOutcome::Completed).then(|| DatasetRemoved { name: name.clone() }.into())
+        (is_new && *ending != TaskOutcome::Completed).then(|| DatasetRemoved { name: name.clone() }.into())
     }
 
     /// Lists the backups in a repository that the log lacks. One with unusable settings is left out.

@@ -2,7 +2,7 @@
 
 use engine_protocol::{DAMAGE_PREFIX, RepositoryMaintenance};
 use log_format::event::{
-    DataShare, Dataset, Integrity, JobKind, Privilege, Problem, RepositoryCheckBegun, RepositoryExamined,
+    DataShare, Dataset, Integrity, TaskKind, Privilege, Problem, RepositoryCheckBegun, RepositoryExamined,
 };
 use log_format::time::Timestamp;
 
@@ -130,7 +130,7 @@ impl Rules<'_> {
         Dataset { name, place, .. }: &Dataset,
         share: Option<DataShare>,
     ) -> Decided {
-        let mut events = self.start(None, place.clone(), JobKind::Tidy(name.clone()))?;
+        let mut events = self.start(None, place.clone(), TaskKind::Tidy(name.clone()))?;
         events.extend(share.map(|share| RepositoryCheckBegun { dataset: name.clone(), share }.into()));
         Ok(events)
     }

@@ -2,14 +2,14 @@
 //! snapshots and failed rollbacks.
 
 use log_format::event::{
-    ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, RecoveryPoint,
+    ComputeEvent, DEFAULT_SIP_PORT, Event, TaskEnded, TaskKind, TaskOutcome, Leftover, Output, RecoveryPoint,
     RecoveryPointTested, Problem, ProblemCode, HealthCheckSetting, SnapshotPurpose, Step, Topic, ServerOption, ServerSpec,
 };
 use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 impl Compute {
     /// Whether a test boot of this snapshot must answer SIP: true if its server did when this or an
@@ -35,20 +35,20 @@ impl Compute {
     }
 
     /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
-    pub fn point_booted_by(&self, job: &Job) -> Option<&RecoveryPoint> {
-        let JobKind::RestoreTest { point } = job.work else { return None };
-        let is_booted = |own: &&RecoveryPoint| own.id == point && (own.place == job.at || job.repository.is_some());
-        self.points_of(job.server()?).iter().find(is_booted)
+    pub fn point_booted_by(&self, task: &Task) -> Option<&RecoveryPoint> {
+        let TaskKind::RestoreTest { point } = task.work else { return None };
+        let is_booted = |own: &&RecoveryPoint| own.id == point && (own.place == task.at || task.repository.is_some());
+        self.points_of(task.server()?).iter().find(is_booted)
     }
 }
 
 impl Rules<'_> {
     /// The problem to report if a test boot stayed up but did not answer SIP, although it should.
-    pub(in crate::decide::compute) fn missing_sip_answer(&self, job: &Job) -> Option<Problem> {
-        let point = self.compute.point_booted_by(job)?;
+    pub(in crate::decide::compute) fn missing_sip_answer(&self, task: &Task) -> Option<Problem> {
+        let point = self.compute.point_booted_by(task)?;
         let name = self.compute.subject_of(point).name;
         let was_reached = self.compute.facts(point).is_some_and(|facts| facts.was_reached);
-        let found = job.output_of(Step::Try)?;
+        let found = task.output_of(Step::Try)?;
         if was_reached && *found == Output::TestBooted(true) {
             let detail = format!(
                 "the copy started, but answered no SIP from outside its subnet, which {name} did when it was \
@@ -79,29 +79,29 @@ impl Rules<'_> {
     /// retention rule now removes older backups.
     pub(in crate::decide::compute) fn record_restore_test(
         &self,
-        job: &Job,
-        ending: &JobOutcome,
+        task: &Task,
+        ending: &TaskOutcome,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let Some(point) = self.compute.point_booted_by(job) else { return };
+        let Some(point) = self.compute.point_booted_by(task) else { return };
         let verdict = match ending {
-            JobOutcome::Completed => Some(None),
+            TaskOutcome::Completed => Some(None),
             // A snapshot that has passed a check stays good if a later check cannot even boot it.
-            JobOutcome::Failed(problem)
-                if self.compute.has_passed(point) == Some(true) && !is_fault_of_snapshot(job, problem) =>
+            TaskOutcome::Failed(problem)
+                if self.compute.has_passed(point) == Some(true) && !is_fault_of_snapshot(task, problem) =>
             {
                 None
             }
             // That says nothing about a backup, and its proof is repeated.
-            JobOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
+            TaskOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
                 if self.compute.restore_test_cycle().is_some()
                     && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.tests_each_backup) =>
             {
                 None
             }
-            JobOutcome::Failed(problem) => Some(Some(problem.clone())),
-            JobOutcome::Cancelled(_) => None,
+            TaskOutcome::Failed(problem) => Some(Some(problem.clone())),
+            TaskOutcome::Cancelled(_) => None,
         };
         let all: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
         if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
@@ -129,8 +129,8 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn mail_about_losses(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
             let Event::Compute(event) = event else { return false };
-            if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
-                return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
+            if let ComputeEvent::TaskEnded(TaskEnded { task, ending: TaskOutcome::Failed(_), .. }) = &**event {
+                return self.compute.task(*task).is_some_and(Task::is_replacing_volume);
             }
             matches!(&**event, ComputeEvent::RecoveryPointLost(lost) if !matches!(lost.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
         };
@@ -139,8 +139,8 @@ impl Rules<'_> {
     }
 }
 
-fn is_fault_of_snapshot(job: &Job, problem: &Problem) -> bool {
+fn is_fault_of_snapshot(task: &Task, problem: &Problem) -> bool {
     super::repository_checks::is_damage(problem)
-        || (job.output_of(Step::MakeVolume).is_some()
+        || (task.output_of(Step::MakeVolume).is_some()
             && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid))
 }

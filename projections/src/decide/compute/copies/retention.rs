@@ -195,7 +195,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn remove_expired_backups(&self) -> Option<Vec<Event>> {
         let unused =
-            self.compute.expired_backups(self.now.clock).filter(|point| !self.is_used_by_open_job(point));
+            self.compute.expired_backups(self.now.clock).filter(|point| !self.is_used_by_open_task(point));
         let events = self.mark_for_removal(None, unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot).collect());
         (!events.is_empty()).then_some(events)
     }

@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Defaults, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, RoundClaimed, RoutinesAdvanced,
+    Defaults, Event, TaskKind, Leftover, LeftoverKind, LeftoverRemoved, RoundClaimed, RoutinesAdvanced,
     RoutinesBegun, SpentPointsRemoved,
 };
 use log_format::ids::{RunId, ServerId};
@@ -22,7 +22,7 @@ use crate::decide::compute::command::RoutineResult;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::spread::Loads;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::routine::Routine;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
@@ -49,7 +49,7 @@ impl Compute {
         let (routine, server) = (self.routines.open.get(&id)?, self.server(id)?);
         let plan = self.plan(&routine.job).filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
         let takes_it_away =
-            |job: &Job| job.server() == Some(id) && (job.has_own_epoch() || job.work == JobKind::Delete);
+            |task: &Task| task.server() == Some(id) && (task.has_own_epoch() || task.work == TaskKind::Delete);
         let may_go_on = (server.epoch, &server.place) == (routine.epoch, &routine.from)
             && plan.runs.iter().rev().any(|run| run.id == routine.run && run.ended_at.is_none())
             && [&routine.from, &routine.to].into_iter().all(|place| {
@@ -59,7 +59,7 @@ impl Compute {
             })
             && !self.has_outdated_volume(id)
             && !self.is_in_update(id)
-            && !self.open_jobs().any(takes_it_away);
+            && !self.open_tasks().any(takes_it_away);
         may_go_on.then_some(routine)
     }
 
@@ -95,7 +95,7 @@ impl Compute {
         let mut new_targets = if self.has_full_replication() { MAX_NEW_TARGETS } else { 0 };
         let loads = Loads::of(self);
         let busy = BTreeSet::from_iter(
-            self.open_jobs().filter_map(Job::server).chain(self.routines.open.keys().copied()),
+            self.open_tasks().filter_map(Task::server).chain(self.routines.open.keys().copied()),
         );
         // A host that has seen a later epoch refuses to remove an older volume. A task waits for that.
         let volumes = self.leftovers.keys().filter(|own| !matches!(own.remains, LeftoverKind::Snapshot(_)));

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
+    BackupExclusion, Destination, Event, TaskKind, TaskOutcome, Limiter, LinkJudged, PoolRef, Problem,
     ProblemCode, RunClaimed, SkipReason, SnapshotPurpose, ServerChanged, ServerSpec,
 };
 use log_format::ids::{RunId, ServerId};
@@ -18,7 +18,7 @@ use super::concurrency::{TransferKind, MAX_COPIES_PER_HOST};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::defaults::DEFAULT_COPIES;
-use crate::decide::compute::state::job::{Job, Run};
+use crate::decide::compute::state::task::{Task, Run};
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::{CLOCK_TOLERANCE, Refused};
 
@@ -66,16 +66,16 @@ impl Compute {
     /// The servers that the open runs of a schedule copy, or have yet to copy.
     pub(super) fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<ServerId> {
         let waiting = plan.open_runs().flat_map(|run| run.waiting.iter().copied());
-        waiting.chain(self.open_copies_of(plan).filter_map(Job::server)).collect()
+        waiting.chain(self.open_copies_of(plan).filter_map(Task::server)).collect()
     }
 
     pub(super) fn is_pending_in(&self, plan: &ScheduleState, server: ServerId) -> bool {
-        self.open_copies_of(plan).any(|job| job.server() == Some(server))
+        self.open_copies_of(plan).any(|task| task.server() == Some(server))
             || plan.open_runs().any(|run| run.waiting.contains(&server))
     }
 
-    pub(super) fn open_copies_of<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Job> {
-        self.open_jobs().filter(|job| plan.open_runs().any(|run| job.run() == Some(run.id)))
+    pub(super) fn open_copies_of<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Task> {
+        self.open_tasks().filter(|task| plan.open_runs().any(|run| task.run() == Some(run.id)))
     }
 
     /// The servers that a new run of a schedule would copy.
@@ -102,7 +102,7 @@ impl Compute {
     /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
     /// server out.
     pub(super) fn awaits_move(&self, server: &Server) -> bool {
-        self.open_jobs().any(|job| job.server() == Some(server.id) && job.changes_host() && job.deadline.is_some())
+        self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host() && task.deadline.is_some())
     }
 }
 
@@ -243,18 +243,18 @@ impl Rules<'_> {
     /// a server that awaits its move, or that a site has taken over, is cancelled at once.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
-            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
+            |task: &Task| task.run().is_some() || task.controls_start_and_stop() || task.has_own_epoch();
         let is_free = |server: &&Server| {
             !self.compute.routines.open.contains_key(&server.id)
                 && !self.compute.is_in_update(server.id)
                 && (self.compute.awaits_move(server)
-                    || !self.compute.open_jobs().any(|job| job.server() == Some(server.id) && is_in_the_way(job)))
+                    || !self.compute.open_tasks().any(|task| task.server() == Some(server.id) && is_in_the_way(task)))
         };
         let (destination, limit_mbps) = &run.settings;
         // Copies side by side would each use the whole of a limited rate. So only the changes of
         // one server go beside a slow copy, and no first copy.
         let own = Vec::from_iter(self.compute.open_copies_of(plan).take_while(|_| limit_mbps.is_some()));
-        let waiting = own.iter().all(|job| self.is_slow(job)).then_some(&run.waiting)?;
+        let waiting = own.iter().all(|task| self.is_slow(task)).then_some(&run.waiting)?;
         let purpose = purpose_of(plan, destination);
         let fits_limit = |server: &&Server| {
             own.is_empty() || self.compute.points_of(server.id).iter().any(|point| point.purpose == purpose)
@@ -274,23 +274,23 @@ impl Rules<'_> {
         })?;
         let silent = [server.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
-        let work = JobKind::Copy { run: run.id, to, purpose, limit_mbps: *limit_mbps };
-        let started = self.job_started_event(Some(server.subject()), server.place.clone(), work);
-        let planned = self.job_planned_event(&started);
-        let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
+        let work = TaskKind::Copy { run: run.id, to, purpose, limit_mbps: *limit_mbps };
+        let started = self.task_started_event(Some(server.subject()), server.place.clone(), work);
+        let planned = self.task_planned_event(&started);
+        let task = self.compute.task_from_start_event(&started, self.command.id, self.now.log);
         let is_left_out = self.compute.awaits_move(server)
             || self.compute.has_outdated_volume(server.id)
             || (plan.follows_defaults && !plan.selects(server));
-        let cancelled = is_left_out.then(|| JobOutcome::Cancelled(self.actor()));
-        let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
+        let cancelled = is_left_out.then(|| TaskOutcome::Cancelled(self.actor()));
+        let end = cancelled.or(problem.map(TaskOutcome::Failed)).map(|outcome| self.end(&task, outcome));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
 
     /// How many copies have shared a copy's link, itself included.
-    fn copies_beside(&self, job: &Job) -> u32 {
-        let overlaps = |other: &&Job| other.end.as_ref().is_none_or(|(at, _)| job.started_at < *at);
-        let shares = |other: &&Job| other.run().is_some() && other.work.target() == job.work.target();
-        let beside = self.compute.jobs().take_while(overlaps).filter(shares).take(MAX_COPIES_PER_HOST);
+    fn copies_beside(&self, task: &Task) -> u32 {
+        let overlaps = |other: &&Task| other.end.as_ref().is_none_or(|(at, _)| task.started_at < *at);
+        let shares = |other: &&Task| other.run().is_some() && other.work.target() == task.work.target();
+        let beside = self.compute.tasks().take_while(overlaps).filter(shares).take(MAX_COPIES_PER_HOST);
         u32::try_from(beside.count().max(1)).unwrap_or(u32::MAX)
     }
 
@@ -340,19 +340,19 @@ impl Rules<'_> {
     }
 
     /// The event that says that a copy has found its link too slow, or fast enough again.
-    pub(in crate::decide::compute) fn link_judged_event(&self, job: &Job) -> Option<Event> {
-        let (plan, run) = self.compute.run(job.run()?)?;
-        let rate = job.transfers().last()?.rate;
+    pub(in crate::decide::compute) fn link_judged_event(&self, task: &Task) -> Option<Event> {
+        let (plan, run) = self.compute.run(task.run()?)?;
+        let rate = task.transfers().last()?.rate;
         let target = match &run.settings.0 {
             Destination::Host(host, _) => {
-                self.host_name(job.work.target().filter(|to| **to != job.at).map_or(*host, |to| to.host))
+                self.host_name(task.work.target().filter(|to| **to != task.at).map_or(*host, |to| to.host))
             }
-            Destination::AnyHost(_) => self.host_name(job.work.target()?.host),
+            Destination::AnyHost(_) => self.host_name(task.work.target()?.host),
             Destination::Dataset(name) => format!("the dataset {name}"),
             Destination::Site(name, _) => format!("the site {name}"),
         };
         let is_slow = rate.limiter == Limiter::Link
-            && link_mbps(&rate) * f64::from(self.copies_beside(job)) < SLOW_LINK_MBPS;
+            && link_mbps(&rate) * f64::from(self.copies_beside(task)) < SLOW_LINK_MBPS;
         let is_news = match plan.is_slow {
             true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
             false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),

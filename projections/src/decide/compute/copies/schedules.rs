@@ -1,7 +1,7 @@
 //! The rules for replication jobs, backup jobs and datasets.
 
 use log_format::event::{
-    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, JobOutcome, RecoveryPoint, Privilege, Retention,
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, TaskOutcome, RecoveryPoint, Privilege, Retention,
     Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset, SnapshotPurpose,
 };
 use log_format::time::Timestamp;
@@ -178,13 +178,13 @@ impl<'a> Rules<'a> {
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
         let at_work = self.compute.open_copies_of(plan);
-        events.extend(at_work.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))));
+        events.extend(at_work.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))));
         Ok(events)
     }
 
     /// Removes points, and the base snapshots that their source hosts keep for incremental copies.
     fn remove_points_and_bases(&self, owner: &str, points: Vec<&RecoveryPoint>) -> Decided {
-        if points.iter().any(|point| self.is_used_by_open_job(point)) {
+        if points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
         let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.customer));

@@ -10,7 +10,7 @@
 //! volume.
 
 use log_format::event::{
-    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, Privilege,
+    Event, Feature, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, Privilege,
     Problem, ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
 };
 use log_format::ids::{RecoveryPointId, ServerId};
@@ -18,7 +18,7 @@ use log_format::ids::{RecoveryPointId, ServerId};
 use crate::decide::Refused;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 use crate::decide::compute::values::check_name;
 
@@ -45,7 +45,7 @@ impl Compute {
 
     /// The labels of a server's snapshots, also of those that open jobs are about to take.
     fn labels_of(&self, server: ServerId) -> Vec<&str> {
-        let coming = self.open_jobs().filter(|job| job.server() == Some(server)).filter_map(Job::label);
+        let coming = self.open_tasks().filter(|task| task.server() == Some(server)).filter_map(Task::label);
         self.labelled_points(server).map(|(label, _)| label).chain(coming).collect()
     }
 }
@@ -59,16 +59,16 @@ impl Rules<'_> {
         }
         self.require_room_for_snapshot(server, MAX_SNAPSHOTS)?;
         self.require_quota_for_snapshot(server)?;
-        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
         self.require_active_host(server.place.host)?;
-        self.start(Some(server.subject()), server.place.clone(), JobKind::Snapshot { label })
+        self.start(Some(server.subject()), server.place.clone(), TaskKind::Snapshot { label })
     }
 
     pub(in crate::decide::compute) fn remove_snapshot(&self, id: ServerId, label: &str) -> Decided {
         let subject = self.server(id, Privilege::ServerEdit)?.subject();
         let point = self.compute.labelled(id, label);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", label.to_owned()))?;
-        if self.is_used_by_open_job(point) {
+        if self.is_used_by_open_task(point) {
             return Err(Refused::InUse(label.to_owned(), "tasks at work"));
         }
         let removed = SnapshotRemoved { subject, point: point.id, label: label.to_owned() };
@@ -102,8 +102,8 @@ impl Rules<'_> {
         self.require_active_host(from.host)?;
         let label = self.label_for_replaced_data(server, "before-rollback-")?;
         self.require_quota_for_snapshot(server)?;
-        let mut events = self.end_jobs_or_refuse(server, |job| job.run().is_some())?;
-        let work = JobKind::Rollback { point: id, from: from.clone(), label };
+        let mut events = self.end_tasks_or_refuse(server, |task| task.run().is_some())?;
+        let work = TaskKind::Rollback { point: id, from: from.clone(), label };
         events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
         Ok(events)
     }
@@ -135,39 +135,39 @@ impl Rules<'_> {
 
     /// Records the snapshot that this step has taken, if the job has a label for it. That way a
     /// rollback has the old data in the log before it replaces the volume.
-    pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, job: &Job, done: Step) -> Option<Event> {
-        let (server, label) = (self.compute.server(job.server()?)?, job.label()?);
-        let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| job.point())?;
-        let (place, purpose) = (job.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
+    pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, task: &Task, done: Step) -> Option<Event> {
+        let (server, label) = (self.compute.server(task.server()?)?, task.label()?);
+        let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| task.point())?;
+        let (place, purpose) = (task.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
         let (taken_at, profile) = (self.to_clock_time(self.now.log), server.profile.clone());
         Some(RecoveryPointKept { point: RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile } }.into())
     }
 
     /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.
-    pub(in crate::decide::compute) fn replan_rollback(&self, job: &Job, problem: &Problem) -> Option<Event> {
-        let done = job.done.iter().map(|done| done.step);
-        let step = job.step().filter(|_| matches!(job.work, JobKind::Rollback { .. }))?;
+    pub(in crate::decide::compute) fn replan_rollback(&self, task: &Task, problem: &Problem) -> Option<Event> {
+        let done = task.done.iter().map(|done| done.step);
+        let step = task.step().filter(|_| matches!(task.work, TaskKind::Rollback { .. }))?;
         let (last, cause) = match (step, problem.code) {
             // The server has no volume, for example after a failed rollback, so nothing is
             // replaced.
             (Step::LastSnapshot, ProblemCode::Missing) => (Step::ReplaceVolume, None),
-            (Step::ReplaceVolume, _) if job.result_of(Step::LastSnapshot).is_some() => {
+            (Step::ReplaceVolume, _) if task.result_of(Step::LastSnapshot).is_some() => {
                 (Step::RecoverVolume, Some(problem.clone()))
             }
             _ => return None,
         };
-        Some(JobPlanned { job: job.id, steps: done.chain([last]).collect(), cause }.into())
+        Some(TaskPlanned { task: task.id, steps: done.chain([last]).collect(), cause }.into())
     }
 }
 
 /// The outcome of a rollback that has failed and tried to restore the old volume. `recovery` is the
 /// result of that attempt.
 pub(in crate::decide::compute) fn failed_rollback(
-    job: &Job,
+    task: &Task,
     recovery: Result<(), &Problem>,
-) -> Option<JobOutcome> {
-    let (name, label) = (&job.subject.as_ref()?.name, job.label()?);
-    let cause = job.cause.as_ref().filter(|_| job.steps().contains(&Step::RecoverVolume))?;
+) -> Option<TaskOutcome> {
+    let (name, label) = (&task.subject.as_ref()?.name, task.label()?);
+    let cause = task.cause.as_ref().filter(|_| task.steps().contains(&Step::RecoverVolume))?;
     let detail = match recovery {
         Ok(()) => format!("{name} goes on with the data that it had, since the rollback failed: {cause}"),
         Err(problem) => format!(
@@ -175,14 +175,14 @@ pub(in crate::decide::compute) fn failed_rollback(
              run `palisade server rollback {name} {label}`. The cause: {problem}"
         ),
     };
-    Some(JobOutcome::Failed(Problem::new(cause.code, detail)))
+    Some(TaskOutcome::Failed(Problem::new(cause.code, detail)))
 }
 
 /// The snapshots to remove from the server's pool when a snapshot job or a rollback ends: one that
 /// the log has not recorded, and a temporary copy of the point that was rolled back to.
-pub(in crate::decide::compute) fn temporary_snapshots_of(job: &Job) -> Vec<Leftover> {
-    let is_kept = job.result_of(Step::Snapshot).or(job.result_of(Step::LastSnapshot)).is_some();
-    let sent = job.source_point().filter(|_| job.steps().contains(&Step::Send));
-    let points = (!is_kept).then(|| job.point()).into_iter().chain(sent);
-    points.filter_map(|point| Some(leftover_in(&job.at, job.server()?, LeftoverKind::Snapshot(point)))).collect()
+pub(in crate::decide::compute) fn temporary_snapshots_of(task: &Task) -> Vec<Leftover> {
+    let is_kept = task.result_of(Step::Snapshot).or(task.result_of(Step::LastSnapshot)).is_some();
+    let sent = task.source_point().filter(|_| task.steps().contains(&Step::Send));
+    let points = (!is_kept).then(|| task.point()).into_iter().chain(sent);
+    points.filter_map(|point| Some(leftover_in(&task.at, task.server()?, LeftoverKind::Snapshot(point)))).collect()
 }

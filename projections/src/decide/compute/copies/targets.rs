@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose};
+use log_format::event::{Destination, TaskKind, PoolRef, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// How long a host that has stopped in order keeps its copies. A restart takes less, and another
@@ -97,7 +97,7 @@ impl Compute {
             return false;
         }
         self.candidates(plan, server).any(|place| Some(place.host) != last)
-            && !self.open_jobs().any(|job| job.is_failover() && Some(job.at.host) == last)
+            && !self.open_tasks().any(|task| task.is_failover() && Some(task.at.host) == last)
     }
 
     /// Whether a host needs only a server's changes: it has a recovery point that the server's pool
@@ -112,9 +112,9 @@ impl Compute {
     }
 
     /// Whether a task sends a server whole, although a host that needs only the changes is back.
-    pub(in crate::decide::compute) fn is_needless_copy(&self, job: &Job) -> Option<bool> {
-        let JobKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
-        let (plan, server) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.server(job.server()?)?);
+    pub(in crate::decide::compute) fn is_needless_copy(&self, task: &Task) -> Option<bool> {
+        let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
+        let (plan, server) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.server(task.server()?)?);
         let is_back = |place: PoolRef| self.needs_only_changes(server, place.host);
         (!self.needs_only_changes(server, to.host) && self.candidates(plan, server).any(is_back)).then_some(())?;
         #[cfg(bug = "returned_target_unused")]

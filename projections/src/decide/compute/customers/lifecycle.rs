@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Event, Feature, JobKind, CustomerRemoved, CustomerResumed,
+    AccountEvent, ComputeEvent, Event, Feature, TaskKind, CustomerRemoved, CustomerResumed,
     CustomerSuspended, RecoveryPoint, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
     ServerChanged, ServerNetwork, ServerPowerSet, ServerSpec,
 };
@@ -328,8 +328,8 @@ impl Rules<'_> {
             return Ok(Vec::new());
         }
         // A copy takes the settings that its server has when it ends.
-        self.refuse_if_busy(server, |job| {
-            !matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
+        self.refuse_if_busy(server, |task| {
+            !matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
         })?;
         self.refuse_if_at_site(server)?;
         let mut after = ServerSpec { customer, ..server.profile.clone() };

@@ -88,7 +88,7 @@ impl Compute {
         let own = self.servers().filter(|server| server.profile.customer == customer);
         let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
         let checks =
-            self.charged_restore_tests().filter(|(job, _)| is_taken_by_checks && job.is_of_customer(customer));
+            self.charged_restore_tests().filter(|(task, _)| is_taken_by_checks && task.is_of_customer(customer));
         own.map(|server| self.taken_by_server(server.id, &server.profile, resource))
             .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)

@@ -1,23 +1,23 @@
 //! A customer's share of the cluster's tasks, and what those take that make no server.
 
-use log_format::event::{Event, JobCharged, JobKind, RecoveryPoint, PoolRef, Resource, Subject, ServerSpec};
+use log_format::event::{Event, TaskCharged, TaskKind, RecoveryPoint, PoolRef, Resource, Subject, ServerSpec};
 
 use super::quotas::taken_by;
 use crate::decide::Refused;
-use crate::decide::compute::rules::{MAX_OPEN_JOBS, Rules};
+use crate::decide::compute::rules::{MAX_OPEN_TASKS, Rules};
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 /// The most tasks of one customer at once.
 const MAX_TASKS: usize = 128;
 /// The same while half of the cluster's tasks are taken.
 const MAX_TASKS_WHEN_CROWDED: usize = 4;
 /// No customer gets a task while the cluster has so many. The rest is the provider's.
-const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_JOBS / 8 * 7;
+const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_TASKS / 8 * 7;
 /// The most test boots that one customer has asked for at once.
 const MAX_CHECKS: usize = 2;
 
-impl Job {
+impl Task {
     pub(in crate::decide::compute) fn is_of_customer(&self, customer: &str) -> bool {
         self.subject.as_ref().is_some_and(|subject| subject.customer == customer)
     }
@@ -25,10 +25,10 @@ impl Job {
 
 impl Compute {
     /// The open test boots that customers have asked for, each with the settings of its copy.
-    pub(super) fn charged_restore_tests(&self) -> impl Iterator<Item = (&Job, &ServerSpec)> {
-        self.open_jobs()
-            .filter(|job| job.is_charged)
-            .filter_map(|job| Some((job, &self.point_booted_by(job)?.profile)))
+    pub(super) fn charged_restore_tests(&self) -> impl Iterator<Item = (&Task, &ServerSpec)> {
+        self.open_tasks()
+            .filter(|task| task.is_charged)
+            .filter_map(|task| Some((task, &self.point_booted_by(task)?.profile)))
     }
 }
 
@@ -40,26 +40,26 @@ impl Rules<'_> {
     ) -> Result<(), Refused> {
         let Some(Subject { customer, .. }) = subject.filter(|_| !self.is_provider()) else { return Ok(()) };
         let most = match self.compute.open.len() {
-            open if open < MAX_OPEN_JOBS / 2 => MAX_TASKS,
+            open if open < MAX_OPEN_TASKS / 2 => MAX_TASKS,
             open if open < MAX_OPEN_FOR_CUSTOMERS => MAX_TASKS_WHEN_CROWDED,
             _ => 0,
         };
-        let own = self.compute.open_jobs().filter(|job| job.is_of_customer(customer)).count();
+        let own = self.compute.open_tasks().filter(|task| task.is_of_customer(customer)).count();
         let detail =
             format!("{customer} has {own} tasks at work, and may have {most} now; wait for their end");
         if own < most { Ok(()) } else { Err(Refused::Conflict("quota_exceeded", detail)) }
     }
 
     /// The event that makes a new job count for its customer's quotas, if he has asked for it.
-    pub(in crate::decide::compute) fn job_charged_event(&self, work: &JobKind) -> Option<Event> {
+    pub(in crate::decide::compute) fn task_charged_event(&self, work: &TaskKind) -> Option<Event> {
         let takes = matches!(
             work,
-            JobKind::RestoreTest { .. }
-                | JobKind::Snapshot { .. }
-                | JobKind::Rollback { .. }
-                | JobKind::Update { .. }
+            TaskKind::RestoreTest { .. }
+                | TaskKind::Snapshot { .. }
+                | TaskKind::Rollback { .. }
+                | TaskKind::Update { .. }
         );
-        (takes && !self.is_provider()).then(|| JobCharged { job: self.new_job_id() }.into())
+        (takes && !self.is_provider()).then(|| TaskCharged { task: self.new_task_id() }.into())
     }
 
     /// Refuses a customer's test boot unless its copy fits his quotas and its host, as a server would.
@@ -73,9 +73,9 @@ impl Rules<'_> {
         }
         let Subject { name, customer, .. } = self.compute.subject_of(point);
         let is_own =
-            |job: &&Job| matches!(job.work, JobKind::RestoreTest { .. }) && job.is_of_customer(&customer);
-        let own = Vec::from_iter(self.compute.open_jobs().filter(is_own));
-        if MAX_CHECKS <= own.len() || own.iter().any(|job| job.server() == Some(point.server)) {
+            |task: &&Task| matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer);
+        let own = Vec::from_iter(self.compute.open_tasks().filter(is_own));
+        if MAX_CHECKS <= own.len() || own.iter().any(|task| task.server() == Some(point.server)) {
             let detail = format!(
                 "a server has one restore test at a time, and a customer {MAX_CHECKS}; test {name} when \
                  `palisade tasks` shows that they have ended"
@@ -85,7 +85,7 @@ impl Rules<'_> {
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
             self.check_growth(&customer, resource, taken_by(&point.profile, resource))?;
         }
-        let there = self.compute.charged_restore_tests().filter(|(job, _)| job.at.host == place.host);
+        let there = self.compute.charged_restore_tests().filter(|(task, _)| task.at.host == place.host);
         let memory =
             there.map(|(_, spec)| spec.memory_bytes).fold(point.profile.memory_bytes, u64::saturating_add);
         self.require_memory(place.host, memory, 0)

@@ -2,14 +2,14 @@
 
 use engine_protocol::{EngineRequest, format_bytes};
 use log_format::event::{
-    EngineKind, Event, Feature, JobKind, Output, RecoveryPointMeasured, PoolRef, Problem, ProblemCode, Resource,
+    EngineKind, Event, Feature, TaskKind, Output, RecoveryPointMeasured, PoolRef, Problem, ProblemCode, Resource,
     SnapshotPurpose, Step, VolumeMeasured, ServerOption, ServerSpec,
 };
 use log_format::ids::ServerId;
 
 use super::quotas::{NOMINAL_DISK_BYTES, taken_by};
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Refused, Rejection, SYSTEM};
 
@@ -33,16 +33,16 @@ impl Compute {
     /// Gives a customer's new container the disk with which his quota counts it. It may be larger
     /// than a small pool, and then reserves nothing there. A restore brings an existing server
     /// back, which a limit might stop.
-    pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut ServerSpec, work: &JobKind) {
+    pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut ServerSpec, work: &TaskKind) {
         let needs_limit = spec.customer != SYSTEM
             && spec.engine == EngineKind::Lxc
             && ServerOption::disk_bytes(&spec.options).is_none();
         if !needs_limit || !self.has(Feature::ReservedRoom) {
             return;
         }
-        if matches!(work, JobKind::Create { .. } | JobKind::Import) {
+        if matches!(work, TaskKind::Create { .. } | TaskKind::Import) {
             spec.set(ServerOption::Disk(NOMINAL_DISK_BYTES));
-        } else if let JobKind::Clone { original } = work {
+        } else if let TaskKind::Clone { original } = work {
             let measured = self.customer_limits.volumes.get(original).copied().unwrap_or(0);
             spec.set(ServerOption::Disk(
                 NOMINAL_DISK_BYTES.max(measured.saturating_add(measured / CLONE_ROOM_DIVISOR)),
@@ -67,22 +67,22 @@ impl Compute {
 
     /// The request that measures what a job's current step makes, if a quota depends on it. Its
     /// answer is the step's output.
-    pub fn measurement_for(&self, job: &Job) -> Option<EngineRequest> {
-        let server = self.server(job.server()?).filter(|server| server.profile.customer != SYSTEM)?;
+    pub fn measurement_for(&self, task: &Task) -> Option<EngineRequest> {
+        let server = self.server(task.server()?).filter(|server| server.profile.customer != SYSTEM)?;
         let has_quota = self.own_quota(&server.profile.customer, Resource::Disk).is_some();
-        let step = job.step()?;
-        if job.creates_server() && matches!(step, Step::MakeVolume | Step::Receive) {
-            let has_old_data = !matches!(job.work, JobKind::Create { .. });
+        let step = task.step()?;
+        if task.creates_server() && matches!(step, Step::MakeVolume | Step::Receive) {
+            let has_old_data = !matches!(task.work, TaskKind::Create { .. });
             let is_unknown = server.profile.engine == EngineKind::Qemu || (has_quota && has_old_data);
             return is_unknown.then_some(EngineRequest::MeasureVolume(server.id));
         }
-        (has_quota && job.is_charged && matches!(step, Step::Snapshot | Step::LastSnapshot))
-            .then(|| EngineRequest::Measure { server: server.id, pool: job.at.pool.clone(), point: job.point() })
+        (has_quota && task.is_charged && matches!(step, Step::Snapshot | Step::LastSnapshot))
+            .then(|| EngineRequest::Measure { server: server.id, pool: task.at.pool.clone(), point: task.point() })
     }
 
     /// The largest disk that the archive of an import may need; `None`: the pool alone limits it.
-    pub fn import_limit(&self, job: &Job) -> Option<u64> {
-        let spec = job.profile.as_ref()?;
+    pub fn import_limit(&self, task: &Task) -> Option<u64> {
+        let spec = task.profile.as_ref()?;
         let disk = ServerOption::disk_bytes(&spec.options).copied();
         if spec.customer == SYSTEM {
             return disk.filter(|bytes| *bytes > 0);
@@ -143,14 +143,14 @@ impl Rules<'_> {
     /// Makes a step fail if what it has made does not fit the quota. The job then removes that.
     pub(in crate::decide::compute) fn within_quota(
         &self,
-        job: &Job,
+        task: &Task,
         output: Output,
     ) -> Result<Output, Problem> {
-        let (Output::Measured(bytes), Some(server)) = (&output, job.server().and_then(|id| self.compute.server(id)))
+        let (Output::Measured(bytes), Some(server)) = (&output, task.server().and_then(|id| self.compute.server(id)))
         else {
             return Ok(output);
         };
-        let (what, more) = match job.creates_server() {
+        let (what, more) = match task.creates_server() {
             true => (
                 "volume",
                 counted(&server.profile, *bytes).saturating_sub(self.compute.disk_of(server.id, &server.profile)),
@@ -165,10 +165,10 @@ impl Rules<'_> {
     }
 
     /// The event that records a size which a step has measured.
-    pub(in crate::decide::compute) fn size_event(&self, job: &Job, output: &Output) -> Option<Event> {
-        let (Output::Measured(bytes), server) = (output, self.compute.server(job.server()?)?) else { return None };
-        if !job.creates_server() {
-            return Some(RecoveryPointMeasured { point: job.point(), bytes: *bytes }.into());
+    pub(in crate::decide::compute) fn size_event(&self, task: &Task, output: &Output) -> Option<Event> {
+        let (Output::Measured(bytes), server) = (output, self.compute.server(task.server()?)?) else { return None };
+        if !task.creates_server() {
+            return Some(RecoveryPointMeasured { point: task.point(), bytes: *bytes }.into());
         }
         self.compute
             .is_size_unrecorded(server, *bytes)
@@ -200,13 +200,13 @@ impl Rules<'_> {
         let is_unsized = |spec: &ServerSpec| {
             spec.engine == EngineKind::Qemu && ServerOption::disk_bytes(&spec.options).is_none()
         };
-        let is_other = |job: &Job| {
-            job.work == JobKind::Import
-                && job.is_of_customer(&spec.customer)
-                && job.profile.as_ref().is_some_and(is_unsized)
+        let is_other = |task: &Task| {
+            task.work == TaskKind::Import
+                && task.is_of_customer(&spec.customer)
+                && task.profile.as_ref().is_some_and(is_unsized)
         };
         let has_quota = self.compute.own_quota(&spec.customer, Resource::Disk).is_some();
-        if has_quota && is_unsized(spec) && self.compute.open_jobs().any(is_other) {
+        if has_quota && is_unsized(spec) && self.compute.open_tasks().any(is_other) {
             let detail = "another machine without a size is being imported; wait for it, or add --disk SIZE";
             return Err(Refused::Conflict("vps_busy", detail.to_owned()));
         }

@@ -1,7 +1,7 @@
 //! What becomes of a server that a person has started from its recovery point on a lone host.
 
 use log_format::event::{
-    ComputeEvent, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
+    ComputeEvent, Event, TaskKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
     ServerMoved, ServerRanAlone, ServerSpec,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
@@ -10,7 +10,7 @@ use crate::decide::SYSTEM;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 impl Rules<'_> {
     /// It counts as a forced takeover from `holder`, whose data is left behind. If the server has
@@ -19,17 +19,17 @@ impl Rules<'_> {
         let (host, compute) = (self.command.origin.host, self.compute);
         let server = compute.server(id).filter(|_| !compute.knows_volume_at(id, host))?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
-        let gives_way = |job: &Job| {
+        let gives_way = |task: &Task| {
             matches!(
-                job.work,
-                JobKind::Copy { .. }
-                    | JobKind::Snapshot { .. }
-                    | JobKind::Update { .. }
-                    | JobKind::Restart
-                    | JobKind::Stop { .. }
-            ) || (job.changes_host() && !job.has_switched() && !job.may_have_arrived())
+                task.work,
+                TaskKind::Copy { .. }
+                    | TaskKind::Snapshot { .. }
+                    | TaskKind::Update { .. }
+                    | TaskKind::Restart
+                    | TaskKind::Stop { .. }
+            ) || (task.changes_host() && !task.has_switched() && !task.may_have_arrived())
         };
-        let mut events = self.end_jobs_or_refuse(server, gives_way).ok()?;
+        let mut events = self.end_tasks_or_refuse(server, gives_way).ok()?;
         // A takeover that was to come here has made no volume, and its leftover would wipe this one.
         let is_wipe = |own: &Leftover| {
             (own.server, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Volume(_))
@@ -43,7 +43,7 @@ impl Rules<'_> {
         }
         let wipes = compute.leftovers().filter(|(own, _)| is_wipe(own));
         events.extend(wipes.map(|(own, _)| LeftoverRemoved { leftover: own.clone() }.into()));
-        let ended = compute.open_jobs().filter(|job| job.server() == Some(id)).map(|job| job.epoch.next());
+        let ended = compute.open_tasks().filter(|task| task.server() == Some(id)).map(|task| task.epoch.next());
         let epoch = ended.fold(server.epoch, Ord::max).next();
         events.push(ServerRanAlone { subject: server.subject(), host, epoch: epoch.next() }.into());
         let wins = server.place.host == holder && !compute.is_shared(&server.place);

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, RecoveryPoint, Schedule,
+    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, TaskKind, RecoveryPoint, Schedule,
     SnapshotPurpose, Step, ServerSpec,
 };
 use log_format::ids::{HostId, ServerId};
@@ -16,7 +16,7 @@ use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::shared::Recovery;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::compute::values::check_range;
 
@@ -105,11 +105,11 @@ impl Server {
     }
 }
 
-impl Job {
+impl Task {
     /// Whether the job is a takeover that the cluster has started by itself.
     pub fn is_failover(&self) -> bool {
         self.by == Actor::System
-            && matches!(&self.work, JobKind::Takeover { reason, .. } if reason == FAILOVER_REASON)
+            && matches!(&self.work, TaskKind::Takeover { reason, .. } if reason == FAILOVER_REASON)
     }
 }
 
@@ -127,14 +127,14 @@ impl Compute {
             return None;
         }
 
-        let is_busy = |job: &Job| {
-            job.server() == Some(server.id)
-                && (job.creates_server()
-                    || (outage == OutageReason::Uplink && job.changes_host())
-                    || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
+        let is_busy = |task: &Task| {
+            task.server() == Some(server.id)
+                && (task.creates_server()
+                    || (outage == OutageReason::Uplink && task.changes_host())
+                    || matches!(task.work, TaskKind::Takeover { .. } | TaskKind::Delete))
         };
         let (heard, booked) = (self.silent.get(&server.place.host).copied(), |host| self.booked_memory(host));
-        (!self.open_jobs().any(is_busy)).then(|| {
+        (!self.open_tasks().any(is_busy)).then(|| {
             self.failover_after(
                 server,
                 Failure { outage, since, heard, booked: &booked, naming: &OnceCell::new() },
@@ -144,33 +144,33 @@ impl Compute {
     }
 
     /// Whether a takeover gives way to its source: it is a failover, and the source's pool works.
-    pub fn gives_way(&self, job: &Job) -> bool {
-        let outage = job.server().and_then(|id| self.outage_of(self.server(id)?));
-        job.is_failover() && !matches!(outage, Some((OutageReason::Pool, _)))
+    pub fn gives_way(&self, task: &Task) -> bool {
+        let outage = task.server().and_then(|id| self.outage_of(self.server(id)?));
+        task.is_failover() && !matches!(outage, Some((OutageReason::Pool, _)))
     }
 
     /// Whether a failover has lost its cause, and its successor does not run yet. The source then
     /// keeps the server with all its writes.
-    pub(in crate::decide::compute) fn is_source_back(&self, job: &Job) -> bool {
+    pub(in crate::decide::compute) fn is_source_back(&self, task: &Task) -> bool {
         #[cfg(bug = "returning_source_loses")]
         if log_format::planted::is_on("returning_source_loses") {
             return false;
         }
         let is_down = |server: &Server| matches!(self.outage_of(server), Some((OutageReason::Host, _)));
-        self.gives_way(job)
-            && matches!(job.step(), Some(Step::CheckTarget | Step::Stop | Step::MakeVolume))
-            && job.server().and_then(|id| self.server(id)).is_some_and(|server| !is_down(server))
+        self.gives_way(task)
+            && matches!(task.step(), Some(Step::CheckTarget | Step::Stop | Step::MakeVolume))
+            && task.server().and_then(|id| self.server(id)).is_some_and(|server| !is_down(server))
     }
 
     /// Whether a move for a lost uplink has lost its cause, and has not stopped its server yet.
-    pub(in crate::decide::compute) fn is_uplink_back(&self, job: &Job) -> bool {
+    pub(in crate::decide::compute) fn is_uplink_back(&self, task: &Task) -> bool {
         let is_needless = |server: &Server| {
-            server.failovers.iter().any(|(at, _)| *at == job.started_at)
-                && self.lost_uplink(job.at.host, &server.profile.nics).is_none()
+            server.failovers.iter().any(|(at, _)| *at == task.started_at)
+                && self.lost_uplink(task.at.host, &server.profile.nics).is_none()
         };
-        matches!(job.work, JobKind::Move { .. })
-            && job.is_before_interruption()
-            && job.server().and_then(|id| self.server(id)).is_some_and(is_needless)
+        matches!(task.work, TaskKind::Move { .. })
+            && task.is_before_interruption()
+            && task.server().and_then(|id| self.server(id)).is_some_and(is_needless)
     }
 
     /// What a failure means for a server; `None`: its failover is not automatic.
@@ -318,7 +318,7 @@ impl Compute {
         all.last().ok_or(FailoverHold::AddressStays)?;
         all.retain(|own| self.has_room_beside(&own.place(), &server_record.profile, booked(own.host)));
         let host_of = |other: &Server| {
-            self.takeover_of(other).and_then(|job| job.work.target()).unwrap_or(&other.place).host
+            self.takeover_of(other).and_then(|task| task.work.target()).unwrap_or(&other.place).host
         };
         let naming = failure.naming.get_or_init(|| {
             let names_others =
@@ -365,18 +365,18 @@ impl Compute {
     }
 
     /// Whether the cluster has started this task since a server's host does not serve it.
-    pub fn is_failover(&self, job: &Job) -> bool {
-        let has_no_uplink = |server: &Server| self.lost_uplink(job.at.host, &server.profile.nics).is_some();
-        let is_own_move = job.by == Actor::System && matches!(job.work, JobKind::Move { .. });
-        job.is_failover() || (is_own_move && job.server().and_then(|id| self.server(id)).is_some_and(has_no_uplink))
+    pub fn is_failover(&self, task: &Task) -> bool {
+        let has_no_uplink = |server: &Server| self.lost_uplink(task.at.host, &server.profile.nics).is_some();
+        let is_own_move = task.by == Actor::System && matches!(task.work, TaskKind::Move { .. });
+        task.is_failover() || (is_own_move && task.server().and_then(|id| self.server(id)).is_some_and(has_no_uplink))
     }
 
-    pub(in crate::decide::compute) fn count_failover(&mut self, job: &Job) {
-        let target = job.work.target().filter(|_| job.changes_host());
-        let is_failover = self.is_failover(job);
-        let Some((to, server)) = target.zip(job.server().and_then(|id| self.servers.get_mut(&id))) else { return };
+    pub(in crate::decide::compute) fn count_failover(&mut self, task: &Task) {
+        let target = task.work.target().filter(|_| task.changes_host());
+        let is_failover = self.is_failover(task);
+        let Some((to, server)) = target.zip(task.server().and_then(|id| self.servers.get_mut(&id))) else { return };
         if is_failover {
-            server.failovers.push((job.started_at, to.host));
+            server.failovers.push((task.started_at, to.host));
             server.failovers.drain(..server.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
         } else {
             server.failovers.clear();

@@ -3,18 +3,18 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use log_format::event::{DrainSet, Event, JobDeadlineSet, JobKind, JobOutcome, Privilege, Step};
+use log_format::event::{DrainSet, Event, TaskDeadlineSet, TaskKind, TaskOutcome, Privilege, Step};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
 use crate::decide::access::reach::allow;
-use crate::decide::compute::jobs::idle::MAX_DEADLINE_SECONDS;
+use crate::decide::compute::tasks::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::failover::Drain;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 use crate::decide::compute::values::check_range;
 
@@ -32,9 +32,9 @@ pub enum DrainState<'a> {
     /// No host that answers could take it now.
     NoRoom,
     /// This task moves it.
-    Moving(&'a Job),
+    Moving(&'a Task),
     /// Its move has failed or was cancelled; `None`: the state no longer has that task.
-    Failed(Option<&'a Job>),
+    Failed(Option<&'a Task>),
     /// It has moved.
     Done,
 }
@@ -58,7 +58,7 @@ impl Compute {
     pub fn drain_progress(&self, host: HostId) -> Vec<(&Server, DrainState<'_>)> {
         let Some(drain) = self.drain_of(host) else { return Vec::new() };
         let state = |server: &Server| {
-            let attempt = drain.attempts.get(&server.id).map(|id| self.job(*id));
+            let attempt = drain.attempts.get(&server.id).map(|id| self.task(*id));
             let is_done = (server.place.host == host) != drain.is_draining;
             let has_left = drain.moved.contains_key(&server.id);
             let is_leaving = self.is_leaving_after_drain(host, server.id);
@@ -66,10 +66,10 @@ impl Compute {
                 || is_leaving
                 || if drain.is_draining { !is_done } else { is_done && attempt.is_some() };
             is_concerned.then(|| match attempt {
-                Some(Some(job)) if job.end.is_none() => DrainState::Moving(job),
+                Some(Some(task)) if task.end.is_none() => DrainState::Moving(task),
                 _ if is_leaving => DrainState::Queued,
                 _ if is_done => DrainState::Done,
-                Some(job) => DrainState::Failed(job),
+                Some(task) => DrainState::Failed(task),
                 None if self.drain_target(host, server, &Loads::default()).is_some() => DrainState::Queued,
                 None => DrainState::NoRoom,
             })
@@ -82,8 +82,8 @@ impl Compute {
     /// Whether a move off a host was too far on to be cancelled when that host's drain ended.
     fn is_leaving_after_drain(&self, host: HostId, id: ServerId) -> bool {
         let Some(drain) = self.drain_of(host).filter(|drain| !drain.is_draining) else { return false };
-        self.open_jobs().any(|job| {
-            job.server() == Some(id) && is_move_of_drain(job, host, true) && job.started_at < drain.since
+        self.open_tasks().any(|task| {
+            task.server() == Some(id) && is_move_of_drain(task, host, true) && task.started_at < drain.since
         })
     }
 
@@ -115,18 +115,18 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_drain_set(&mut self, set: &DrainSet, at: Timestamp) {
         let moved = self.drains.remove(&set.host).map(|drain| drain.moved).unwrap_or_default();
         let deadline = at.after(Duration::from_secs(set.deadline_seconds.into()));
-        let is_own = |job: &&Job| is_move_of_drain(job, set.host, set.is_draining);
-        let attempts = self.open_jobs().filter(is_own).filter_map(|job| Some((job.server()?, job.id))).collect();
+        let is_own = |task: &&Task| is_move_of_drain(task, set.host, set.is_draining);
+        let attempts = self.open_tasks().filter(is_own).filter_map(|task| Some((task.server()?, task.id))).collect();
         self.drains
             .insert(set.host, Drain { is_draining: set.is_draining, since: at, deadline, moved, attempts });
     }
 
-    pub(in crate::decide::compute) fn note_attempt_in_drains(&mut self, job: &Job) {
+    pub(in crate::decide::compute) fn note_attempt_in_drains(&mut self, task: &Task) {
         for (host, drain) in &mut self.drains {
             let is_concerned = |id: &ServerId| drain.is_draining || drain.moved.contains_key(id);
             let server =
-                job.server().filter(|id| is_concerned(id) && is_move_of_drain(job, *host, drain.is_draining));
-            drain.attempts.extend(server.map(|id| (id, job.id)));
+                task.server().filter(|id| is_concerned(id) && is_move_of_drain(task, *host, drain.is_draining));
+            drain.attempts.extend(server.map(|id| (id, task.id)));
         }
     }
 
@@ -145,9 +145,9 @@ impl Compute {
     }
 }
 
-fn is_move_of_drain(job: &Job, host: HostId, is_draining: bool) -> bool {
-    !job.stays_on_host()
-        && matches!(&job.work, JobKind::Move { to } if host == if is_draining { job.at.host } else { to.host })
+fn is_move_of_drain(task: &Task, host: HostId, is_draining: bool) -> bool {
+    !task.stays_on_host()
+        && matches!(&task.work, TaskKind::Move { to } if host == if is_draining { task.at.host } else { to.host })
 }
 
 impl Rules<'_> {
@@ -180,12 +180,12 @@ impl Rules<'_> {
     fn drain_events(&self, set: DrainSet) -> Vec<Event> {
         let (host, is_draining, seconds) = (set.host, set.is_draining, set.deadline_seconds);
         let mut events = vec![set.into()];
-        let is_waiting = |job: &&Job| job.deadline.is_some() && job.is_before_interruption();
-        for job in self.compute.open_jobs().filter(is_waiting).take(MAX_CHANGED_MOVES) {
-            if is_move_of_drain(job, host, !is_draining) {
-                events.extend(self.end(job, JobOutcome::Cancelled(self.actor())));
-            } else if is_move_of_drain(job, host, is_draining) {
-                events.push(JobDeadlineSet { job: job.id, seconds }.into());
+        let is_waiting = |task: &&Task| task.deadline.is_some() && task.is_before_interruption();
+        for task in self.compute.open_tasks().filter(is_waiting).take(MAX_CHANGED_MOVES) {
+            if is_move_of_drain(task, host, !is_draining) {
+                events.extend(self.end(task, TaskOutcome::Cancelled(self.actor())));
+            } else if is_move_of_drain(task, host, is_draining) {
+                events.push(TaskDeadlineSet { task: task.id, seconds }.into());
             }
         }
         events
@@ -196,8 +196,8 @@ impl Rules<'_> {
         self.compute.drains.iter().find_map(|(host, drain)| {
             let progress = self.compute.drain_progress(*host);
             let is_copying = |state: &DrainState<'_>| {
-                let DrainState::Moving(job) = state else { return false };
-                job.is_live() || job.is_before(Step::AwaitIdle)
+                let DrainState::Moving(task) = state else { return false };
+                task.is_live() || task.is_before(Step::AwaitIdle)
             };
             if MAX_COPYING_MOVES <= progress.iter().filter(|(_, state)| is_copying(state)).count() {
                 return None;

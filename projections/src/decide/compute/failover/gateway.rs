@@ -139,7 +139,7 @@ impl Compute {
 
     /// The stage that a server should begin now.
     fn next_stage(&self, server: &Server) -> Option<FenceStage> {
-        let is_moving = || self.open_jobs().any(|job| job.server() == Some(server.id) && job.changes_host());
+        let is_moving = || self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host());
         let first = server.profile.addresses().next().map(|own| (&own.network, own.address));
         let next = match self.fence_of(server.id) {
             None => (self.is_leased(server) && self.fence_gap(server).is_none()).then_some(FenceStage::Arming),
@@ -197,7 +197,7 @@ impl Compute {
 
     /// The last epoch in which a server is its host's for certain. A takeover claims the next one.
     pub fn settled_epoch(&self, server: &Server) -> Epoch {
-        self.takeover_of(server).map_or(server.epoch, |job| Epoch::new(job.epoch.get().saturating_sub(1)))
+        self.takeover_of(server).map_or(server.epoch, |task| Epoch::new(task.epoch.get().saturating_sub(1)))
     }
 
     /// Whether a standby could find a server silent, and claim it. That needs the gateway.

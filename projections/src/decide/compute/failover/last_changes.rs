@@ -9,21 +9,21 @@
 //! If a source that works fails to send, the takeover fails, and the server stays with its data.
 
 use log_format::event::{
-    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, PoolRef, Problem, ProblemCode,
+    Event, Feature, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, PoolRef, Problem, ProblemCode,
     Step,
 };
 
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 const STEPS: [Step; 5] =
     [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::LastSend, Step::MakeVolume];
 
-impl Job {
+impl Task {
     /// Whether the job is a takeover whose steps include sending the last changes.
     pub fn sends_last_changes(&self) -> bool {
-        matches!(self.work, JobKind::Takeover { .. }) && self.steps().contains(&Step::LastSend)
+        matches!(self.work, TaskKind::Takeover { .. }) && self.steps().contains(&Step::LastSend)
     }
 
     /// Whether the job is a takeover whose target has got the last changes.
@@ -53,60 +53,60 @@ impl Rules<'_> {
         let sends = self.compute.has(Feature::NewerDataWins)
             && !self.compute.is_shared(from)
             && self.can_send_from(from);
-        sends.then(|| JobPlanned { job: self.new_job_id(), steps: STEPS.to_vec(), cause: None }.into())
+        sends.then(|| TaskPlanned { task: self.new_task_id(), steps: STEPS.to_vec(), cause: None }.into())
     }
 
     /// Lets a takeover go on from its recovery point. The source's volume is then left behind.
-    pub(in crate::decide::compute) fn skip_last_changes(&self, job: &Job) -> Option<Vec<Event>> {
-        if !job.sends_last_changes() || job.has_sent_last_changes() {
+    pub(in crate::decide::compute) fn skip_last_changes(&self, task: &Task) -> Option<Vec<Event>> {
+        if !task.sends_last_changes() || task.has_sent_last_changes() {
             return None;
         }
         let is_kept = |step: &Step| {
-            job.result_of(*step).is_some() || !matches!(step, Step::LastSnapshot | Step::LastSend)
+            task.result_of(*step).is_some() || !matches!(step, Step::LastSnapshot | Step::LastSend)
         };
-        let steps = job.steps().iter().copied().filter(is_kept).collect();
-        let mut events = vec![JobPlanned { job: job.id, steps, cause: None }.into()];
-        if job.is_sending_last_changes() {
-            events.extend(self.mark_for_removal(Some(job.id), last_snapshots_of(job)));
+        let steps = task.steps().iter().copied().filter(is_kept).collect();
+        let mut events = vec![TaskPlanned { task: task.id, steps, cause: None }.into()];
+        if task.is_sending_last_changes() {
+            events.extend(self.mark_for_removal(Some(task.id), last_snapshots_of(task)));
         }
         Some(events)
     }
 
     /// Keeps a takeover from waiting for a source that has failed since it began.
-    pub(in crate::decide::compute) fn go_on_without_source(&self, job: &Job) -> Option<Vec<Event>> {
-        if !job.is_sending_last_changes() || self.can_send_from(&job.at) {
+    pub(in crate::decide::compute) fn go_on_without_source(&self, task: &Task) -> Option<Vec<Event>> {
+        if !task.is_sending_last_changes() || self.can_send_from(&task.at) {
             return None;
         }
-        self.skip_last_changes(job)
+        self.skip_last_changes(task)
     }
 
     /// What follows if the last changes could not be sent; `None`: another step has failed.
     pub(in crate::decide::compute) fn after_failed_sending(
         &self,
-        job: &Job,
+        task: &Task,
         problem: &Problem,
     ) -> Option<Vec<Event>> {
-        if !job.is_sending_last_changes() {
+        if !task.is_sending_last_changes() {
             return None;
         }
-        let has_no_volume = job.step() == Some(Step::LastSnapshot) && problem.code == ProblemCode::Missing;
-        if has_no_volume || !self.can_send_from(&job.at) {
-            return self.skip_last_changes(job);
+        let has_no_volume = task.step() == Some(Step::LastSnapshot) && problem.code == ProblemCode::Missing;
+        if has_no_volume || !self.can_send_from(&task.at) {
+            return self.skip_last_changes(task);
         }
-        let name = &job.subject.as_ref()?.name;
-        let host = self.host_name(job.at.host);
-        let point = job.source_point()?.to_string();
+        let name = &task.subject.as_ref()?.name;
+        let host = self.host_name(task.at.host);
+        let point = task.source_point()?.to_string();
         let detail = format!(
             "{host} could not send the last changes of {name}, so it stays there; to go on without them, \
              repeat the takeover with --point {point:.8}. The cause: {problem}"
         );
-        Some(self.end(job, JobOutcome::Failed(Problem::new(problem.code, detail))))
+        Some(self.end(task, TaskOutcome::Failed(Problem::new(problem.code, detail))))
     }
 }
 
 /// The snapshot with the last changes of a takeover, at its source and at its target.
-pub(in crate::decide::compute) fn last_snapshots_of(job: &Job) -> Vec<Leftover> {
-    let Some(server) = job.server() else { return Vec::new() };
-    let places = [&job.at].into_iter().chain(job.work.target());
-    places.map(|place| leftover_in(place, server, LeftoverKind::Snapshot(job.last_point()))).collect()
+pub(in crate::decide::compute) fn last_snapshots_of(task: &Task) -> Vec<Leftover> {
+    let Some(server) = task.server() else { return Vec::new() };
+    let places = [&task.at].into_iter().chain(task.work.target());
+    places.map(|place| leftover_in(place, server, LeftoverKind::Snapshot(task.last_point()))).collect()
 }

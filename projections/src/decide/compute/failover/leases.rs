@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    LeaseAbsence, Condition, Event, FailoverMode, Feature, JobKind, LeasePolicy, LeasePolicySet, LeasesWaived,
+    LeaseAbsence, Condition, Event, FailoverMode, Feature, TaskKind, LeasePolicy, LeasePolicySet, LeasesWaived,
     SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, ServerId};
@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::failover::HostLeases;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 /// What a takeover waits beyond the lease of a host whose kernel unplugs the server.
@@ -47,8 +47,8 @@ impl Compute {
     }
 
     /// The open takeover of a server.
-    pub fn takeover_of(&self, server: &Server) -> Option<&Job> {
-        self.open_jobs().find(|job| job.server() == Some(server.id) && matches!(job.work, JobKind::Takeover { .. }))
+    pub fn takeover_of(&self, server: &Server) -> Option<&Task> {
+        self.open_tasks().find(|task| task.server() == Some(server.id) && matches!(task.work, TaskKind::Takeover { .. }))
     }
 
     /// The hosts that could take a server over, now or after a running job. A host may come twice.
@@ -59,12 +59,12 @@ impl Compute {
 
     /// The hosts that have or are getting a recovery point of a server, each with the job's name.
     fn replication_targets<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = (HostId, &'a str)> {
-        let copies = self.open_jobs().filter(|job| job.server() == Some(server.id)).filter_map(|job| {
-            if let JobKind::Copy { to, purpose, .. } = &job.work { Some((to.host, purpose)) } else { None }
+        let copies = self.open_tasks().filter(|task| task.server() == Some(server.id)).filter_map(|task| {
+            if let TaskKind::Copy { to, purpose, .. } = &task.work { Some((to.host, purpose)) } else { None }
         });
         let points = self.replicas(server).map(|point| (point.place.host, &point.purpose));
-        let moves = self.open_jobs().filter(|job| job.server() == Some(server.id) && job.at.host != server.place.host);
-        let left = moves.filter_map(|job| Some((job.at.host, self.purpose_at_former_host(job)?)));
+        let moves = self.open_tasks().filter(|task| task.server() == Some(server.id) && task.at.host != server.place.host);
+        let left = moves.filter_map(|task| Some((task.at.host, self.purpose_at_former_host(task)?)));
         points.chain(copies).chain(left).filter_map(|(host, purpose)| {
             if let SnapshotPurpose::Replica(job) = purpose { Some((host, job.as_str())) } else { None }
         })
@@ -126,12 +126,12 @@ impl Compute {
     }
 
     /// When a takeover gives up whose target has not fenced the server by its claims.
-    pub(in crate::decide::compute) fn claims_due_by(&self, job: &Job) -> Option<Timestamp> {
+    pub(in crate::decide::compute) fn claims_due_by(&self, task: &Task) -> Option<Timestamp> {
         let is_waiting =
-            matches!(job.work, JobKind::Takeover { is_forced: false, .. }) && self.may_lapse(job);
-        let server = self.server(job.server()?).filter(|server| is_waiting && self.needs_claims(server))?;
+            matches!(task.work, TaskKind::Takeover { is_forced: false, .. }) && self.may_lapse(task);
+        let server = self.server(task.server()?).filter(|server| is_waiting && self.needs_claims(server))?;
         let wait = self.wait_after_renewal(server).max(self.wait_after_stop(server));
-        Some(job.done.last().map_or(job.started_at, |done| done.at).after(wait + CLAIMS_TIMEOUT))
+        Some(task.done.last().map_or(task.started_at, |done| done.at).after(wait + CLAIMS_TIMEOUT))
     }
 
     /// Whether a server's host has shut down, or has confirmed its stop and needs a majority to
@@ -186,10 +186,10 @@ impl Compute {
 
     /// Whether a takeover may go on once its server's lease has ended. A host that reports a failed
     /// stop is alive, so only its kernel can be relied on to take the server off the network.
-    pub fn may_lapse(&self, job: &Job) -> bool {
-        let JobKind::Takeover { is_forced, .. } = job.work else { return false };
-        let has_lease = job.server().and_then(|id| self.server(id)).is_some_and(|server| self.has_lease(server));
-        (is_forced || has_lease) && job.step() == Some(Step::Stop) && job.failures == 0
+    pub fn may_lapse(&self, task: &Task) -> bool {
+        let TaskKind::Takeover { is_forced, .. } = task.work else { return false };
+        let has_lease = task.server().and_then(|id| self.server(id)).is_some_and(|server| self.has_lease(server));
+        (is_forced || has_lease) && task.step() == Some(Step::Stop) && task.failures == 0
     }
 
     pub(in crate::decide::compute) fn apply_lease_policy(&mut self, set: &LeasePolicySet, at: Timestamp) {

@@ -1,7 +1,7 @@
 //! Whether a server has left its former host because of that host, or because a person wanted it
 //! elsewhere.
 
-use log_format::event::{Actor, JobKind, JobOutcome};
+use log_format::event::{Actor, TaskKind, TaskOutcome};
 
 use crate::decide::compute::state::{Compute, Server};
 
@@ -13,13 +13,13 @@ impl Compute {
         if drain.is_some_and(|drain| drain.moved.contains_key(&server.id)) {
             return false;
         }
-        let moves = self.jobs().filter(|job| {
-            job.server() == Some(server.id)
-                && job.changes_host()
-                && matches!(job.end, Some((_, JobOutcome::Completed)))
+        let moves = self.tasks().filter(|task| {
+            task.server() == Some(server.id)
+                && task.changes_host()
+                && matches!(task.end, Some((_, TaskOutcome::Completed)))
         });
-        match moves.max_by_key(|job| job.started_at) {
-            Some(job) => matches!(job.work, JobKind::Move { .. }) && job.by != Actor::System,
+        match moves.max_by_key(|task| task.started_at) {
+            Some(task) => matches!(task.work, TaskKind::Move { .. }) && task.by != Actor::System,
             None => server.failovers.is_empty(),
         }
     }

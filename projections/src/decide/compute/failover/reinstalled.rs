@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, JobKind, Leftover, LeftoverKind,
+    Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, TaskKind, Leftover, LeftoverKind,
     Pool, PoolRef, SiteRole, SnapshotPurpose, StoreKind,
 };
 use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId};
@@ -13,7 +13,7 @@ use crate::decide::Refused;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 impl Compute {
     /// The pools that a reinstalled host had before, and has yet to adopt.
@@ -33,9 +33,9 @@ impl Compute {
             return Some(format!("its server {} still answers on the network", server.profile.name));
         }
         let is_there =
-            |job: &&Job| job.at.host == host || job.work.target().is_some_and(|to| to.host == host);
-        let job = self.open_jobs().filter(is_there).find(|job| !job.is_replacing_volume())?;
-        Some(format!("its task {:.8} has yet to end; try again in a minute", job.id.to_string()))
+            |task: &&Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
+        let task = self.open_tasks().filter(is_there).find(|task| !task.is_replacing_volume())?;
+        Some(format!("its task {:.8} has yet to end; try again in a minute", task.id.to_string()))
     }
 
     /// What lies in a shared pool stays with the former host, and goes on as after any removal.
@@ -66,9 +66,9 @@ impl Compute {
                 follow(target);
             }
         }
-        for job in self.jobs.values_mut().filter(|job| job.end.is_none()) {
-            follow(&mut job.at);
-            if let JobKind::Rollback { from, .. } = &mut job.work {
+        for task in self.tasks.values_mut().filter(|task| task.end.is_none()) {
+            follow(&mut task.at);
+            if let TaskKind::Rollback { from, .. } = &mut task.work {
                 follow(from);
             }
         }
@@ -79,12 +79,12 @@ impl Compute {
             }
         }
         // The new system wipes no volume that it has not stopped and taken a snapshot of.
-        let followed = |(mut leftover, job): (Leftover, _)| {
+        let followed = |(mut leftover, task): (Leftover, _)| {
             if let (true, LeftoverKind::Volume(epoch)) = (follow(&mut leftover.place), leftover.remains) {
                 let point = u128::from_be_bytes(leftover.server.get()) ^ u128::from(at.nanos());
                 leftover.remains = LeftoverKind::Diverged(epoch, RecoveryPointId::new(point.to_be_bytes()));
             }
-            (leftover, job)
+            (leftover, task)
         };
         self.leftovers = std::mem::take(&mut self.leftovers).into_iter().map(followed).collect();
         for added in self.images.values_mut() {
@@ -145,7 +145,7 @@ impl Rules<'_> {
             return Ok(Vec::new());
         }
         // Such a task makes way by itself.
-        self.refuse_if_busy(server, Job::has_own_epoch)?;
+        self.refuse_if_busy(server, Task::has_own_epoch)?;
         Ok(self.set_aside(place, id, server.epoch))
     }
 

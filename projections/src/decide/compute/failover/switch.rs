@@ -1,6 +1,6 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
-use log_format::event::{Actor, JobKind, Kind, RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
+use log_format::event::{Actor, TaskKind, Kind, RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::automatic::FAILOVER_REASON;
@@ -10,7 +10,7 @@ use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Server;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn move_server(&self, id: ServerId, to: Option<HostId>) -> Decided {
@@ -40,8 +40,8 @@ impl<'a> Rules<'a> {
 
     /// Whether a server's memory counts on a host already, for a move that the next one replaces.
     fn has_booked_room(&self, server: &Server, host: HostId) -> bool {
-        let mut waiting = self.jobs_on(server.id).filter(|job| job.is_move_awaiting_idle());
-        waiting.any(|job| job.work.target().is_some_and(|to| to.host == host))
+        let mut waiting = self.tasks_on(server.id).filter(|task| task.is_move_awaiting_idle());
+        waiting.any(|task| task.work.target().is_some_and(|to| to.host == host))
     }
 
     pub(in crate::decide::compute) fn start_move_to_pool(&self, id: ServerId, to: &PoolRef) -> Decided {
@@ -69,9 +69,9 @@ impl<'a> Rules<'a> {
     fn start_move(&self, server: &Server, to: PoolRef) -> Decided {
         // A person's newer order counts. The cluster's own moves leave a waiting one alone.
         let is_asked = self.actor() != Actor::System;
-        let gives_way = |job: &Job| job.run().is_some() || (is_asked && job.is_move_awaiting_idle());
-        let mut events = self.end_jobs_or_refuse(server, gives_way)?;
-        events.extend(self.start(Some(server.subject()), server.place.clone(), JobKind::Move { to })?);
+        let gives_way = |task: &Task| task.run().is_some() || (is_asked && task.is_move_awaiting_idle());
+        let mut events = self.end_tasks_or_refuse(server, gives_way)?;
+        events.extend(self.start(Some(server.subject()), server.place.clone(), TaskKind::Move { to })?);
         Ok(events)
     }
 
@@ -106,45 +106,45 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("host_inactive", detail));
         }
         let is_suspicion =
-            self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_jobs_in_failover(server);
-        let mut events = if is_suspicion { Vec::new() } else { self.end_jobs_for_takeover(server, is_forced)? };
-        let work = JobKind::Takeover { to, point, is_forced, reason };
+            self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_tasks_in_failover(server);
+        let mut events = if is_suspicion { Vec::new() } else { self.end_tasks_for_takeover(server, is_forced)? };
+        let work = TaskKind::Takeover { to, point, is_forced, reason };
         let mut started = self.start(Some(server.subject()), server.place.clone(), work)?;
         if !is_point_named && let Some(planned) = self.plan_last_changes(&server.place) {
             self.refuse_half_an_update(server)?;
-            started.retain(|event| event.kind() != Kind::JobPlanned);
+            started.retain(|event| event.kind() != Kind::TaskPlanned);
             started.push(planned);
         }
         events.extend(started);
         Ok(events)
     }
 
-    fn end_jobs_for_takeover(&self, server: &Server, is_forced: bool) -> Decided {
+    fn end_tasks_for_takeover(&self, server: &Server, is_forced: bool) -> Decided {
         // A forced takeover replaces a takeover that is still waiting for the source's lease to
         // expire.
-        let gives_way = |job: &Job| match job.work {
-            JobKind::Takeover { .. } => is_forced,
-            JobKind::Clone { original } => original == server.id,
+        let gives_way = |task: &Task| match task.work {
+            TaskKind::Takeover { .. } => is_forced,
+            TaskKind::Clone { original } => original == server.id,
             // Wait for a rollback on a host that answers, or the server could be left without a
             // volume.
-            JobKind::Rollback { .. } => {
-                !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
+            TaskKind::Rollback { .. } => {
+                !task.is_replacing_volume() || self.silent_since(task.at.host).is_some()
             }
-            JobKind::Move { .. } => !job.may_have_arrived(),
-            JobKind::Copy { .. } | JobKind::Snapshot { .. } | JobKind::Update { .. } => true,
-            JobKind::Restart | JobKind::Stop { .. } => true,
-            JobKind::MakePool { .. }
-            | JobKind::ChangePool(_)
-            | JobKind::AddImage { .. }
-            | JobKind::Create { .. }
-            | JobKind::Restore { .. }
-            | JobKind::Import
-            | JobKind::AdoptPool(_)
-            | JobKind::Tidy(_)
-            | JobKind::Delete
-            | JobKind::RestoreTest { .. } => false,
+            TaskKind::Move { .. } => !task.may_have_arrived(),
+            TaskKind::Copy { .. } | TaskKind::Snapshot { .. } | TaskKind::Update { .. } => true,
+            TaskKind::Restart | TaskKind::Stop { .. } => true,
+            TaskKind::MakePool { .. }
+            | TaskKind::ChangePool(_)
+            | TaskKind::AddImage { .. }
+            | TaskKind::Create { .. }
+            | TaskKind::Restore { .. }
+            | TaskKind::Import
+            | TaskKind::AdoptPool(_)
+            | TaskKind::Tidy(_)
+            | TaskKind::Delete
+            | TaskKind::RestoreTest { .. } => false,
         };
-        self.end_jobs_or_refuse(server, gives_way)
+        self.end_tasks_or_refuse(server, gives_way)
     }
 
     /// The last changes would hold a part of an update, which the new host could not roll back.
@@ -197,7 +197,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn start_test_boot(&self, point: &RecoveryPoint) -> Decided {
         let place = self.place_for_copy_of(point, Requirements { nics: &[], ..Requirements::of(&point.profile) })?;
         self.require_room_for_restore_test(point, &place)?;
-        self.start(Some(self.compute.subject_of(point)), place, JobKind::RestoreTest { point: point.id })
+        self.start(Some(self.compute.subject_of(point)), place, TaskKind::RestoreTest { point: point.id })
     }
 
     pub(in crate::decide::compute) fn remove_point(&self, id: RecoveryPointId) -> Decided {
@@ -208,7 +208,7 @@ impl<'a> Rules<'a> {
                 "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
             return Err(Refused::Conflict("still_in_use", detail.to_owned()));
         }
-        if self.is_used_by_open_job(point) {
+        if self.is_used_by_open_task(point) {
             return Err(Refused::InUse(id.to_string(), "tasks at work"));
         }
         let copies = self.compute.points_of(point.server).iter().filter(|copy| copy.id == id);
@@ -216,10 +216,10 @@ impl<'a> Rules<'a> {
     }
 
     /// Whether an open job makes a volume from this snapshot.
-    pub(in crate::decide::compute) fn is_used_by_open_job(&self, held: &RecoveryPoint) -> bool {
-        let uses = |job: &Job| {
-            job.source_point() == Some(held.id) || (job.label().is_some() && job.point() == held.id)
+    pub(in crate::decide::compute) fn is_used_by_open_task(&self, held: &RecoveryPoint) -> bool {
+        let uses = |task: &Task| {
+            task.source_point() == Some(held.id) || (task.label().is_some() && task.point() == held.id)
         };
-        !matches!(held.purpose, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
+        !matches!(held.purpose, SnapshotPurpose::Base(_)) && self.compute.open_tasks().any(uses)
     }
 }

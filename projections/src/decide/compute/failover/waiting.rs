@@ -1,78 +1,78 @@
 //! A failover begins on a suspicion, and is cancelled if its source comes back. So the server's
 //! other jobs wait beside it, and end only once the source is off the network for certain.
 
-use log_format::event::{Event, Feature, JobKind, JobOutcome, ProblemCode, Step};
+use log_format::event::{Event, Feature, TaskKind, TaskOutcome, ProblemCode, Step};
 
 use super::faults::OutageReason;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
-impl Job {
+impl Task {
     /// Whether the job has not used an epoch of its own, which a failover would overtake.
     fn can_wait_for_failover(&self) -> bool {
         match self.work {
-            JobKind::Copy { .. }
-            | JobKind::Snapshot { .. }
-            | JobKind::Clone { .. }
-            | JobKind::Update { .. }
-            | JobKind::Stop { .. }
-            | JobKind::Restart => true,
+            TaskKind::Copy { .. }
+            | TaskKind::Snapshot { .. }
+            | TaskKind::Clone { .. }
+            | TaskKind::Update { .. }
+            | TaskKind::Stop { .. }
+            | TaskKind::Restart => true,
             // A move into a shared pool attaches the image before its stop.
-            JobKind::Move { .. } => {
+            TaskKind::Move { .. } => {
                 self.is_before_interruption()
                     && (self.is_before(Step::Attach) || !self.steps().contains(&Step::Attach))
             }
-            JobKind::Rollback { .. } => self.is_before(Step::Stop),
-            JobKind::MakePool { .. }
-            | JobKind::ChangePool(_)
-            | JobKind::AdoptPool(_)
-            | JobKind::Tidy(_)
-            | JobKind::AddImage { .. }
-            | JobKind::Create { .. }
-            | JobKind::Restore { .. }
-            | JobKind::Import
-            | JobKind::Delete
-            | JobKind::RestoreTest { .. }
-            | JobKind::Takeover { .. } => false,
+            TaskKind::Rollback { .. } => self.is_before(Step::Stop),
+            TaskKind::MakePool { .. }
+            | TaskKind::ChangePool(_)
+            | TaskKind::AdoptPool(_)
+            | TaskKind::Tidy(_)
+            | TaskKind::AddImage { .. }
+            | TaskKind::Create { .. }
+            | TaskKind::Restore { .. }
+            | TaskKind::Import
+            | TaskKind::Delete
+            | TaskKind::RestoreTest { .. }
+            | TaskKind::Takeover { .. } => false,
         }
     }
 }
 
 impl Compute {
     /// Whether a job stands still until the failover of its server is certain or cancelled.
-    pub(in crate::decide::compute) fn waits_for_failover(&self, job: &Job) -> bool {
-        let takeover = job.reads().and_then(|id| self.takeover_of(self.server(id)?));
+    pub(in crate::decide::compute) fn waits_for_failover(&self, task: &Task) -> bool {
+        let takeover = task.reads().and_then(|id| self.takeover_of(self.server(id)?));
         self.has(Feature::CallsSpared)
-            && job.can_wait_for_failover()
-            && takeover.is_some_and(Job::is_failover)
+            && task.can_wait_for_failover()
+            && takeover.is_some_and(Task::is_failover)
     }
 
     /// Whether a step may have failed only because a failover has raised the epoch in between.
-    pub(in crate::decide::compute) fn is_overtaken_by_failover(&self, job: &Job, code: ProblemCode) -> bool {
-        let has_come_between = |other: &Job| {
-            other.is_failover() && other.server() == job.reads() && job.started_at <= other.started_at
+    pub(in crate::decide::compute) fn is_overtaken_by_failover(&self, task: &Task, code: ProblemCode) -> bool {
+        let has_come_between = |other: &Task| {
+            other.is_failover() && other.server() == task.reads() && task.started_at <= other.started_at
         };
-        code == ProblemCode::Fenced && job.can_wait_for_failover() && self.jobs().any(has_come_between)
+        code == ProblemCode::Fenced && task.can_wait_for_failover() && self.tasks().any(has_come_between)
     }
 }
 
 impl Rules<'_> {
     /// Whether the jobs of a server stay open when its failover begins. One from a broken pool is
     /// never cancelled.
-    pub(super) fn keeps_jobs_in_failover(&self, server: &Server) -> bool {
+    pub(super) fn keeps_tasks_in_failover(&self, server: &Server) -> bool {
         self.compute.has(Feature::CallsSpared)
             && matches!(self.compute.outage_of(server), Some((OutageReason::Host, _)))
-            && self.jobs_on(server.id).all(Job::can_wait_for_failover)
+            && self.tasks_on(server.id).all(Task::can_wait_for_failover)
     }
 
     /// Ends the jobs that have waited for a failover, if this step makes it certain.
-    pub(in crate::decide::compute) fn end_waiting_jobs(&self, failover: &Job, step: Step) -> Vec<Event> {
+    pub(in crate::decide::compute) fn end_waiting_tasks(&self, failover: &Task, step: Step) -> Vec<Event> {
         if step != Step::Stop || !failover.is_failover() {
             return Vec::new();
         }
-        let of_server = self.compute.open_jobs().filter(|job| job.reads() == failover.server());
-        let waiting = of_server.filter(|job| self.compute.waits_for_failover(job));
-        waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect()
+        let of_server = self.compute.open_tasks().filter(|task| task.reads() == failover.server());
+        let waiting = of_server.filter(|task| self.compute.waits_for_failover(task));
+        waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect()
     }
 }

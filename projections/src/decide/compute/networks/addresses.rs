@@ -70,7 +70,7 @@ impl<'a> Rules<'a> {
     /// deletes it, since a job checks its target against the addresses only at its start.
     fn server_free_for_address_change(&self, id: ServerId) -> Result<&'a Server, Refused> {
         let server = self.server(id, Privilege::ServerEdit)?;
-        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.changes_host()).map(|()| server)
+        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.changes_host()).map(|()| server)
     }
 
     /// The network in which a request wants an address, if the server's host has its bridge. A

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
+    Event, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
     Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, ServerAdded, ServerKept, ServerPurged,
     ServerRemoved, ServerSpec, ServerUndeleted,
 };
@@ -17,7 +17,7 @@ use crate::decide::compute::command::{NewRestore, NicRequest};
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::kept::{CustomerStage, KeptServer};
 use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{Refused, SYSTEM};
@@ -27,21 +27,21 @@ pub const KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 /// The most deleted servers that are kept of a customer, since they count for no quota.
 const MAX_KEPT_OF_CUSTOMER: usize = 64;
 
-impl Job {
+impl Task {
     /// Whether the job is a deletion that can be undone. One that cannot has the default steps.
     pub fn keeps_deleted(&self) -> bool {
-        self.work == JobKind::Delete && self.planned.is_some()
+        self.work == TaskKind::Delete && self.planned.is_some()
     }
 }
 
 impl Compute {
     /// Whether a deletion leaves nothing in its server's pool, so that an image can go whole.
-    pub fn empties_image(&self, job: &Job) -> bool {
-        let mut points = job.server().into_iter().flat_map(|id| self.points_of(id));
-        let is_read = |point: &RecoveryPoint| self.open_jobs().any(|other| other.source_point() == Some(point.id));
-        job.work == JobKind::Delete
-            && job.result_of(Step::Snapshot).is_none()
-            && !points.any(|point| point.place == job.at && (self.is_unseen(point) || is_read(point)))
+    pub fn empties_image(&self, task: &Task) -> bool {
+        let mut points = task.server().into_iter().flat_map(|id| self.points_of(id));
+        let is_read = |point: &RecoveryPoint| self.open_tasks().any(|other| other.source_point() == Some(point.id));
+        task.work == TaskKind::Delete
+            && task.result_of(Step::Snapshot).is_none()
+            && !points.any(|point| point.place == task.at && (self.is_unseen(point) || is_read(point)))
     }
 
     /// Whether kept data may have to be erased, or a customer is on his way back.
@@ -68,12 +68,12 @@ impl<'a> Rules<'a> {
         }
         let server = self.server(id, Privilege::ServerEdit)?;
         let mut events =
-            self.end_jobs_or_refuse(server, |job| job.run().is_some() || self.waits_for_ever(job))?;
-        events.extend(self.start(Some(server.subject()), server.place.clone(), JobKind::Delete)?);
+            self.end_tasks_or_refuse(server, |task| task.run().is_some() || self.waits_for_ever(task))?;
+        events.extend(self.start(Some(server.subject()), server.place.clone(), TaskKind::Delete)?);
         if !is_purged {
             self.require_room_to_keep(server)?;
             let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
-            events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
+            events.push(TaskPlanned { task: self.new_task_id(), steps, cause: None }.into());
         }
         Ok(events)
     }
@@ -83,37 +83,37 @@ impl<'a> Rules<'a> {
     /// after any other failure, the host keeps the volume as data left behind, once it can.
     pub(in crate::decide::compute) fn after_failed_keeping(
         &self,
-        job: &Job,
+        task: &Task,
         problem: &Problem,
     ) -> Vec<Event> {
         if problem.code == ProblemCode::Missing {
-            return vec![JobPlanned { job: job.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
+            return vec![TaskPlanned { task: task.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
         }
-        let by_itself = job.subject.as_ref().filter(|server| self.compute.removal_of(&server.customer).is_none());
+        let by_itself = task.subject.as_ref().filter(|server| self.compute.removal_of(&server.customer).is_none());
         let Some(server) = by_itself.filter(|_| problem.code == ProblemCode::NoSpace) else {
-            return self.end(job, JobOutcome::Completed);
+            return self.end(task, TaskOutcome::Completed);
         };
         let name = &server.name;
         let detail = format!(
             "{name} is not removed, since its pool has no room to keep its data for an undelete; make room, \
              or erase it for good with `palisade server remove {name} --purge`"
         );
-        self.end(job, JobOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)))
+        self.end(task, TaskOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)))
     }
 
     /// The end of a deletion. If its host has not answered, it only frees the name and the addresses,
     /// so the newer data on that host stays.
     pub(in crate::decide::compute) fn complete_deletion(
         &self,
-        (job, server): (&Job, &Server),
+        (task, server): (&Task, &Server),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let is_abandoned = matches!(job.step(), Some(Step::Stop | Step::Snapshot));
+        let is_abandoned = matches!(task.step(), Some(Step::Stop | Step::Snapshot));
         #[cfg(bug = "dead_host_wipes")]
         let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
-        let last = self.last_point_of(job, server);
-        let has_own_data = job.keeps_deleted() && (is_abandoned || job.result_of(Step::Snapshot).is_some());
+        let last = self.last_point_of(task, server);
+        let has_own_data = task.keeps_deleted() && (is_abandoned || task.result_of(Step::Snapshot).is_some());
         let stays = |point: &&RecoveryPoint| match point.purpose {
             _ if last.as_ref().is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) => true,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_) => true,
@@ -126,11 +126,11 @@ impl<'a> Rules<'a> {
             | SnapshotPurpose::Deleted => self.compute.is_unseen(point),
         };
         leftovers.extend(self.compute.points_of(server.id).iter().filter(|point| !stays(point)).map(snapshot));
-        leftovers.extend(job.step().map(|_| match is_abandoned {
-            true => leftover_in(&job.at, server.id, LeftoverKind::Diverged(job.epoch, job.point())),
-            false => leftover_in(&job.at, server.id, LeftoverKind::Volume(job.epoch)),
+        leftovers.extend(task.step().map(|_| match is_abandoned {
+            true => leftover_in(&task.at, server.id, LeftoverKind::Diverged(task.epoch, task.point())),
+            false => leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch)),
         }));
-        let newest = has_own_data.then(|| job.point()).or(last.as_ref().map(|last| last.id));
+        let newest = has_own_data.then(|| task.point()).or(last.as_ref().map(|last| last.id));
         events.extend(last.map(|point| RecoveryPointKept { point }.into()));
         let until = self.now.clock.after(KEPT_FOR);
         events.extend(newest.map(|point| ServerKept { subject: server.subject(), point, until }.into()));
@@ -140,16 +140,16 @@ impl<'a> Rules<'a> {
     }
 
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.
-    fn last_point_of(&self, job: &Job, server: &Server) -> Option<RecoveryPoint> {
-        let purpose = job.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
-        let Some(taken) = job.result_of(Step::Snapshot) else {
+    fn last_point_of(&self, task: &Task, server: &Server) -> Option<RecoveryPoint> {
+        let purpose = task.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
+        let Some(taken) = task.result_of(Step::Snapshot) else {
             return self.compute.replicas(server).next_back().map(|point| RecoveryPoint { purpose, ..point.clone() });
         };
-        let (place, taken_at) = (job.at.clone(), self.to_clock_time(taken.at));
+        let (place, taken_at) = (task.at.clone(), self.to_clock_time(taken.at));
         let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
         is_there.then(|| RecoveryPoint {
             server: server.id,
-            id: job.point(),
+            id: task.point(),
             place,
             purpose,
             taken_at,
@@ -203,7 +203,7 @@ impl<'a> Rules<'a> {
             ServerAdded { server: id, profile, place: place.clone(), is_on }.into(),
             ServerUndeleted { subject: subject.clone(), epoch: kept.server.epoch.next() }.into(),
         ];
-        events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: point.id })?);
+        events.extend(self.start(Some(subject), place, TaskKind::Restore { of: id, point: point.id })?);
         events.extend(self.list_in_schedules_again(id));
         events.extend(brought);
         Ok(events)
@@ -244,15 +244,15 @@ impl<'a> Rules<'a> {
 
     fn is_read_by_others(&self, point: &RecoveryPoint) -> bool {
         self.compute
-            .open_jobs()
-            .any(|job| job.source_point() == Some(point.id) && !self.compute.is_undelete(job))
+            .open_tasks()
+            .any(|task| task.source_point() == Some(point.id) && !self.compute.is_undelete(task))
     }
 
     pub(in crate::decide::compute) fn purge(&self, kept: &KeptServer, cause: PurgeCause) -> Decided {
         let (id, compute) = (kept.server.id, self.compute);
         let (gone, rest): (Vec<_>, Vec<_>) =
             compute.points_of(id).iter().partition(|point| compute.is_kept_for_undelete(point));
-        if gone.iter().any(|point| self.is_used_by_open_job(point)) {
+        if gone.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(kept.server.profile.name.clone(), "tasks at work"));
         }
         // A full Ceph takes no write, not even one that removes a snapshot.

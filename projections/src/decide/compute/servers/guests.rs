@@ -23,7 +23,7 @@ impl Rules<'_> {
             (self.compute.subject_of(point), point.profile.engine)
         } else {
             let server = self.server(id, Privilege::ServerEnter)?;
-            self.refuse_if_busy(server, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
+            self.refuse_if_busy(server, |task| task.controls_start_and_stop() && access != GuestAccess::Output)?;
             (server.subject(), server.profile.engine)
         };
         // What a shell is for a container, the serial console is for a machine.

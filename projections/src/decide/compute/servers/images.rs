@@ -2,7 +2,7 @@
 
 use engine_protocol::ServerSource;
 use log_format::event::{
-    EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
+    EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, TaskKind, TaskOutcome,
     Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, StoreKind, ServerOption, ServerSpec,
 };
 use log_format::ids::{HostId, ImageId};
@@ -12,7 +12,7 @@ use crate::decide::compute::command::NewImage;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::servers::AddedImage;
 use crate::decide::compute::values::{check_image_source, check_name};
 use crate::decide::{Refused, SYSTEM};
@@ -87,7 +87,7 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::StorageEdit)?;
         check_name("name", &name)?;
         check_image_source("source", &source)?;
-        let being_added = self.compute.open_jobs().filter_map(Job::image_name);
+        let being_added = self.compute.open_tasks().filter_map(Task::image_name);
         let names: Vec<&str> = self.compute.images.keys().map(String::as_str).chain(being_added).collect();
         if names.contains(&name.as_str()) {
             return Err(Refused::Exists("image", name));
@@ -108,7 +108,7 @@ impl<'a> Rules<'a> {
                 ..Requirements::CONTAINER
             },
         )?;
-        self.start(None, place, JobKind::AddImage { name, source, offer: self.checked_offer(offer)? })
+        self.start(None, place, TaskKind::AddImage { name, source, offer: self.checked_offer(offer)? })
     }
 
     /// An image is made on the host of its server, and in its pool unless that is shared.
@@ -123,7 +123,7 @@ impl<'a> Rules<'a> {
                 "is a virtual machine, and only a container becomes an image; use `palisade server clone`";
             return Err(Refused::invalid("from_server", &server.profile.name, advice));
         }
-        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
         let own = (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
         Ok((original.named(&server.profile.name), server.place.host, pool.or(own)))
     }
@@ -138,7 +138,7 @@ impl<'a> Rules<'a> {
     /// fetched it for a creation that failed, which the log does not record.
     pub(in crate::decide::compute) fn remove_image(&self, name: &str) -> Decided {
         let Image { id, source, .. } = self.image_to_change(name)?.image.clone();
-        if self.compute.open_jobs().any(|job| job.source_image() == Some(id)) {
+        if self.compute.open_tasks().any(|task| task.source_image() == Some(id)) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
         let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
@@ -214,15 +214,15 @@ impl<'a> Rules<'a> {
     /// removal.
     pub(in crate::decide::compute) fn record_image_of(
         &self,
-        job: &Job,
-        ending: &JobOutcome,
+        task: &Task,
+        ending: &TaskOutcome,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let (place, is_done) = (job.at.clone(), *ending == JobOutcome::Completed);
-        if let JobKind::AddImage { name, source, mut offer } = job.work.clone() {
-            let id = job.added_image_id();
-            let (bytes, source) = match job.output_of(Step::Unpack).filter(|_| is_done) {
+        let (place, is_done) = (task.at.clone(), *ending == TaskOutcome::Completed);
+        if let TaskKind::AddImage { name, source, mut offer } = task.work.clone() {
+            let id = task.added_image_id();
+            let (bytes, source) = match task.output_of(Step::Unpack).filter(|_| is_done) {
                 Some(&Output::Unpacked(bytes)) => (bytes, source),
                 Some(&Output::UnpackedExport(bytes)) => {
                     (bytes, format!("{}{source}", ServerSource::EXPORT_PREFIX))
@@ -235,7 +235,7 @@ impl<'a> Rules<'a> {
             }
             events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
             events.push(ImageUnpacked { image: id, place }.into());
-        } else if let Some(added) = job.source_image().and_then(|id| self.compute.image(id))
+        } else if let Some(added) = task.source_image().and_then(|id| self.compute.image(id))
             && is_done
             && !added.places.contains(&place)
             && !self.compute.is_shared(&place)

@@ -1,7 +1,7 @@
 //! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
 
 use log_format::event::{
-    AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules,
+    AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, TaskKind, TaskOutcome, Mac, OwnRules,
     RecoveryPoint, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, ServerAdded, ServerChanged,
     ServerOption, ServerPowerSet, ServerSpec,
 };
@@ -12,7 +12,7 @@ use crate::decide::compute::command::{NewClone, NewRestore, NewServer, NicReques
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Server, ServerPhase};
 use crate::decide::compute::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_image_source, check_name, checked_grace, checked_memory,
@@ -82,11 +82,11 @@ impl<'a> Rules<'a> {
         self.check_limits_in_pool(&place, &profile.options)?;
         self.require_image_on_active_host(&new.source)?;
         let may_move = may_move && !self.compute.is_shared(&place);
-        let work = JobKind::Create { source: new.source, password: new.password, may_move };
+        let work = TaskKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
         events.extend(imposed);
         events.extend(
-            setup.map(|setup| GuestSetupSealed { job: self.new_job_id(), setup: setup.sealed }.into()),
+            setup.map(|setup| GuestSetupSealed { task: self.new_task_id(), setup: setup.sealed }.into()),
         );
         Ok(events)
     }
@@ -119,7 +119,7 @@ impl<'a> Rules<'a> {
         let NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks } = new;
         let original = self.server(original, Privilege::ServerEdit)?;
         self.check_new_name(&name)?;
-        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        self.refuse_if_busy(original, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
         let renamed = ServerSpec { name, exclusion, ..original.profile.clone() };
         let mut profile = self.spec_with_copied_nics(&renamed, &nic, OldAddresses::Replaced)?;
         self.compute.set_apart(&mut profile, original.id, with_trunks);
@@ -133,7 +133,7 @@ impl<'a> Rules<'a> {
             profile,
             original.place.clone(),
             is_on,
-            JobKind::Clone { original: original.id },
+            TaskKind::Clone { original: original.id },
         )?;
         if let Some(name) = replicate {
             events.extend(self.add_to_replication_schedule(&name, &clone)?);
@@ -204,7 +204,7 @@ impl<'a> Rules<'a> {
             None
         };
         let added =
-            self.add_server(profile, place, true, JobKind::Restore { of: point.server, point: point.id })?;
+            self.add_server(profile, place, true, TaskKind::Restore { of: point.server, point: point.id })?;
         Ok([added, brought, Vec::from_iter(exposed)].concat())
     }
 
@@ -270,7 +270,7 @@ impl<'a> Rules<'a> {
         mut profile: ServerSpec,
         place: PoolRef,
         is_on: bool,
-        work: JobKind,
+        work: TaskKind,
     ) -> Decided {
         self.require_room_for_server()?;
         self.compute.limit_new_disk(&mut profile, &work);
@@ -373,7 +373,7 @@ impl<'a> Rules<'a> {
         }
         let state = self.compute.state_of(server);
         if state == ServerPhase::Deleting {
-            self.refuse_if_busy(server, Job::controls_start_and_stop)?;
+            self.refuse_if_busy(server, Task::controls_start_and_stop)?;
         }
         let wanted = if is_on { ServerPhase::Running } else { ServerPhase::Stopped };
         let is_so = state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
@@ -386,14 +386,14 @@ impl<'a> Rules<'a> {
     /// a call.
     fn cancel_waiting_stop(&self, id: ServerId) -> Vec<Event> {
         let waiting = self.compute.waiting_stops(id);
-        waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect()
+        waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect()
     }
 
     /// Starts a job that stops a server, whose host then starts it again. A server that is switched
     /// off is only started.
     pub(in crate::decide::compute) fn restart(&self, id: ServerId) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
-        self.refuse_if_busy(server, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
         if !server.is_on {
             return self.set_power(id, true, None);
         }
@@ -405,68 +405,68 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::Conflict("host_not_ready", detail));
         }
-        let started = self.start(Some(server.subject()), server.place.clone(), JobKind::Restart)?;
+        let started = self.start(Some(server.subject()), server.place.clone(), TaskKind::Restart)?;
         // A restart that still waits for a gap would be a second one.
-        let waiting = self.jobs_on(id).filter(|job| job.work == JobKind::Restart && job.awaits_idle());
-        let replaced = waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))).collect();
+        let waiting = self.tasks_on(id).filter(|task| task.work == TaskKind::Restart && task.awaits_idle());
+        let replaced = waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect();
         Ok([self.cancel_waiting_stop(id), replaced, started].concat())
     }
 
     /// Whether a job ends only when its silent host comes back.
-    pub(in crate::decide::compute) fn waits_for_ever(&self, job: &Job) -> bool {
-        job.is_replacing_volume() && self.silent_since(job.at.host).is_some()
+    pub(in crate::decide::compute) fn waits_for_ever(&self, task: &Task) -> bool {
+        task.is_replacing_volume() && self.silent_since(task.at.host).is_some()
     }
 
     /// The open jobs that use a server's volume.
-    pub(in crate::decide::compute) fn jobs_on(&self, server: ServerId) -> impl Iterator<Item = &'a Job> {
-        let uses_volume = move |job: &&Job| match job.work {
-            JobKind::RestoreTest { .. } => false,
-            JobKind::Clone { original } if original == server => true,
-            JobKind::MakePool { .. }
-            | JobKind::ChangePool(_)
-            | JobKind::Create { .. }
-            | JobKind::Clone { .. }
-            | JobKind::Restore { .. }
-            | JobKind::Delete
-            | JobKind::Copy { .. }
-            | JobKind::Move { .. }
-            | JobKind::Takeover { .. }
-            | JobKind::AddImage { .. }
-            | JobKind::Snapshot { .. }
-            | JobKind::Rollback { .. }
-            | JobKind::Stop { .. }
-            | JobKind::Import
-            | JobKind::AdoptPool(_)
-            | JobKind::Tidy(_)
-            | JobKind::Update { .. }
-            | JobKind::Restart => job.server() == Some(server),
+    pub(in crate::decide::compute) fn tasks_on(&self, server: ServerId) -> impl Iterator<Item = &'a Task> {
+        let uses_volume = move |task: &&Task| match task.work {
+            TaskKind::RestoreTest { .. } => false,
+            TaskKind::Clone { original } if original == server => true,
+            TaskKind::MakePool { .. }
+            | TaskKind::ChangePool(_)
+            | TaskKind::Create { .. }
+            | TaskKind::Clone { .. }
+            | TaskKind::Restore { .. }
+            | TaskKind::Delete
+            | TaskKind::Copy { .. }
+            | TaskKind::Move { .. }
+            | TaskKind::Takeover { .. }
+            | TaskKind::AddImage { .. }
+            | TaskKind::Snapshot { .. }
+            | TaskKind::Rollback { .. }
+            | TaskKind::Stop { .. }
+            | TaskKind::Import
+            | TaskKind::AdoptPool(_)
+            | TaskKind::Tidy(_)
+            | TaskKind::Update { .. }
+            | TaskKind::Restart => task.server() == Some(server),
         };
-        self.compute.open_jobs().filter(uses_volume)
+        self.compute.open_tasks().filter(uses_volume)
     }
 
     /// Refuses while a job that matches `is_in_the_way` is running on the server.
     pub(in crate::decide::compute) fn refuse_if_busy(
         &self,
         server: &Server,
-        is_in_the_way: impl Fn(&Job) -> bool,
+        is_in_the_way: impl Fn(&Task) -> bool,
     ) -> Result<(), Refused> {
-        let own = |job: &&Job| is_in_the_way(job) && job.server() == Some(server.id);
-        self.jobs_on(server.id).find(own).map_or(Ok(()), |job| Err(server_busy_error(server, job)))
+        let own = |task: &&Task| is_in_the_way(task) && task.server() == Some(server.id);
+        self.tasks_on(server.id).find(own).map_or(Ok(()), |task| Err(server_busy_error(server, task)))
     }
 
     /// Ends the server's jobs that match `gives_way`, or refuses if it has any other job.
-    pub(in crate::decide::compute) fn end_jobs_or_refuse(
+    pub(in crate::decide::compute) fn end_tasks_or_refuse(
         &self,
         server: &Server,
-        gives_way: impl Fn(&Job) -> bool,
+        gives_way: impl Fn(&Task) -> bool,
     ) -> Decided {
-        if let Some(job) = self.jobs_on(server.id).find(|job| !gives_way(job)) {
-            return Err(server_busy_error(server, job));
+        if let Some(task) = self.tasks_on(server.id).find(|task| !gives_way(task)) {
+            return Err(server_busy_error(server, task));
         }
-        let ending = |job: &Job| {
-            if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.actor()) }
+        let ending = |task: &Task| {
+            if task.has_switched() { TaskOutcome::Completed } else { TaskOutcome::Cancelled(self.actor()) }
         };
-        Ok(self.jobs_on(server.id).flat_map(|job| self.end(job, ending(job))).collect())
+        Ok(self.tasks_on(server.id).flat_map(|task| self.end(task, ending(task))).collect())
     }
 }
 
@@ -484,8 +484,8 @@ fn check_root_access(new: &NewServer, origin: &str, setup: Option<&SealedSetup>)
     }
 }
 
-fn server_busy_error(server: &Server, job: &Job) -> Refused {
-    let (name, work, id) = (&server.profile.name, job.work.name(), job.id.to_string());
+fn server_busy_error(server: &Server, task: &Task) -> Refused {
+    let (name, work, id) = (&server.profile.name, task.work.name(), task.id.to_string());
     let id = id.get(..8).unwrap_or_default();
     Refused::Conflict(
         "vps_busy",

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef, StoreKind};
-use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, ServerId};
+use log_format::ids::{Epoch, HostId, TaskId, RecoveryPointId, ServerId};
 
 use crate::decide::compute::state::Compute;
 
@@ -44,7 +44,7 @@ impl Compute {
         let all = points.chain(self.leftovers.keys().map(|own| (own.server, &own.place)));
         // An open job may turn back to its image. Its end passes the image on.
         let is_needed = |server, place: &PoolRef| {
-            self.open_jobs().any(|job| job.server() == Some(server) && job.at == *place && job.has_own_epoch())
+            self.open_tasks().any(|task| task.server() == Some(server) && task.at == *place && task.has_own_epoch())
         };
         all.filter(|(server, place)| self.is_ownerless(*server, place) && !is_needed(*server, place))
             .map(|(server, place)| (server, place.clone()))
@@ -75,10 +75,10 @@ impl Compute {
         if has_data && !is_used {
             let Some(next_holder) = self.next_holder(server, place) else { return };
             self.move_snapshots(server, place, &next_holder);
-            let (point, job) = self.take_volumes(server, place, &next_holder).unzip();
+            let (point, task) = self.take_volumes(server, place, &next_holder).unzip();
             let epoch = self.server(server).map_or(Epoch::new(u64::MAX), |own| own.epoch);
             let image = Leftover { place: next_holder, server, remains: LeftoverKind::Image(epoch, point) };
-            self.leftovers.insert(image, job.flatten());
+            self.leftovers.insert(image, task.flatten());
         }
         self.forget_image(server, place);
     }
@@ -106,13 +106,13 @@ impl Compute {
         server: ServerId,
         place: &PoolRef,
         next_holder: &PoolRef,
-    ) -> Option<(RecoveryPointId, Option<JobId>)> {
+    ) -> Option<(RecoveryPointId, Option<TaskId>)> {
         let is_passed_on =
             |own: &Leftover| own.place == *next_holder && matches!(own.remains, LeftoverKind::Image(..));
         let taken = self
             .leftovers
             .extract_if(.., |own, _| own.server == server && (own.place == *place || is_passed_on(own)));
-        taken.filter_map(|(own, job)| Some((own.remains.kept_as()?, job))).last()
+        taken.filter_map(|(own, task)| Some((own.remains.kept_as()?, task))).last()
     }
 
     /// Whether a leftover is still to be removed after the removal of its host.

@@ -34,12 +34,12 @@ impl Rules<'_> {
             (Some(open), _) => open.clone(),
             (None, Some((from, cause))) => {
                 let (subject, host) = (server.subject(), server.place.host);
-                ServerOutage { subject, host, cause, is_observed: true, from, job: None, lost_since: None }
+                ServerOutage { subject, host, cause, is_observed: true, from, task: None, lost_since: None }
             }
             (None, None) => return None,
         };
         // A takeover of a host that was not heard may be on its way.
-        if self.compute.open_jobs().any(|job| job.server() == Some(id) && job.controls_start_and_stop()) {
+        if self.compute.open_tasks().any(|task| task.server() == Some(id) && task.controls_start_and_stop()) {
             return None;
         }
         let is_new_run = outage.from < report.run_began;
@@ -54,9 +54,9 @@ impl Rules<'_> {
         let ended = OutageEnded { outage, until, calls_cut };
         let to_customer = self.model.outage_mail_for_customer(&ended, self.now.log).map(Event::from);
         // The mail about a telephone system waits for the count of its phones.
-        let job = ended.outage.job.and_then(|job| self.compute.job(job));
-        let job = job.filter(|job| job.phones.is_none() && !self.compute.is_telephone_system(server));
-        let to_provider = job.and_then(|job| self.mail_after_takeovers(job));
+        let task = ended.outage.task.and_then(|task| self.compute.task(task));
+        let task = task.filter(|task| task.phones.is_none() && !self.compute.is_telephone_system(server));
+        let to_provider = task.and_then(|task| self.mail_after_takeovers(task));
         Some([ended.into()].into_iter().chain(to_customer).chain(to_provider).collect())
     }
 

@@ -2,14 +2,14 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    HostCapabilities, JobKind, RecoveryPoint, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
+    HostCapabilities, TaskKind, RecoveryPoint, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
 };
 use log_format::ids::HostId;
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::values::{check_name, check_path};
 
 /// The most pools that one host can have.
@@ -25,18 +25,18 @@ const LOOP_FILE_BYTES: std::ops::RangeInclusive<u64> = 256 << 20..=1 << 50;
 impl Compute {
     /// Whether a job is removing a pool, so that nothing new may go there.
     pub(super) fn is_being_removed(&self, place: &PoolRef) -> bool {
-        self.open_jobs().any(|job| job.work == JobKind::ChangePool(PoolChange::Remove) && job.at == *place)
+        self.open_tasks().any(|task| task.work == TaskKind::ChangePool(PoolChange::Remove) && task.at == *place)
     }
 
     /// Whether the removal of a pool waits until the data of its deleted servers is gone.
-    pub fn awaits_empty_pool(&self, job: &Job) -> bool {
-        job.work == JobKind::ChangePool(PoolChange::Remove)
-            && self.leftovers().any(|(own, _)| own.place == job.at)
+    pub fn awaits_empty_pool(&self, task: &Task) -> bool {
+        task.work == TaskKind::ChangePool(PoolChange::Remove)
+            && self.leftovers().any(|(own, _)| own.place == task.at)
     }
 
     /// The first kind of object that still needs a pool, such as "backups".
     fn use_of_pool(&self, place: &PoolRef) -> Option<&'static str> {
-        let works_there = |job: &Job| job.at == *place || job.work.target() == Some(place);
+        let works_there = |task: &Task| task.at == *place || task.work.target() == Some(place);
         let uses = [
             ("virtual servers", self.servers().any(|server| server.place == *place)),
             ("backup datasets", self.datasets().any(|dataset| dataset.place == *place)),
@@ -45,7 +45,7 @@ impl Compute {
                 self.points().any(|own| own.place == *place && !self.is_kept_for_undelete(own)),
             ),
             ("images", self.images().any(|added| added.places.contains(place))),
-            ("tasks at work", self.open_jobs().any(works_there)),
+            ("tasks at work", self.open_tasks().any(works_there)),
             ("data that is being removed", self.leftovers().any(|(leftover, _)| leftover.place == *place)),
         ];
         uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))
@@ -80,7 +80,7 @@ impl Rules<'_> {
         if let Some((_, Some(missing))) = capabilities.stores.iter().find(|(store, _)| *store == kind) {
             return Err(self.host_not_ready_error(place.host, missing));
         }
-        self.start(None, place, JobKind::MakePool { kind, site })
+        self.start(None, place, TaskKind::MakePool { kind, site })
     }
 
     /// Checks that the caller may give a host this further pool. Returns what the host can do.
@@ -91,7 +91,7 @@ impl Rules<'_> {
         self.rights.require(Privilege::StorageEdit)?;
         check_name("name", &place.pool)?;
         let capabilities = self.capabilities_of_active_host(place.host)?;
-        if self.compute.pool(place).is_some() || self.compute.open_jobs().any(|job| job.at == *place) {
+        if self.compute.pool(place).is_some() || self.compute.open_tasks().any(|task| task.at == *place) {
             return Err(Refused::Exists("pool", place.pool.clone()));
         }
         if MAX_POOLS <= capabilities.pools.len() {
@@ -124,7 +124,7 @@ impl Rules<'_> {
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
             (PoolChange::Remove, None) => events = self.purge_all_in(&place)?,
         }
-        Ok([events, self.start(None, place, JobKind::ChangePool(change))?].concat())
+        Ok([events, self.start(None, place, TaskKind::ChangePool(change))?].concat())
     }
 
     /// The deleted servers of a pool go with it.
@@ -143,13 +143,13 @@ impl Rules<'_> {
     }
 
     fn require_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {
-        let is_on_disks = |job: &&Job| {
-            matches!(job.work, JobKind::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }))
-                && job.at.host == place.host
+        let is_on_disks = |task: &&Task| {
+            matches!(task.work, TaskKind::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }))
+                && task.at.host == place.host
         };
-        self.compute.open_jobs().find(is_on_disks).map_or(Ok(()), |job| {
+        self.compute.open_tasks().find(is_on_disks).map_or(Ok(()), |task| {
             let detail =
-                format!("the task {} works on that host's disks; wait for it, or cancel a scrub", job.id);
+                format!("the task {} works on that host's disks; wait for it, or cancel a scrub", task.id);
             Err(Refused::Conflict("still_in_use", detail))
         })
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use engine_protocol::TELEPHONE_TEMPLATES;
 use log_format::event::{
-    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, JobKind, JobStarted, HealthCheckSetting, SipAnswered,
+    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, TaskKind, TaskStarted, HealthCheckSetting, SipAnswered,
     ServerOption, ServerSpec,
 };
 use log_format::ids::ServerId;
@@ -79,8 +79,8 @@ impl Compute {
         self.service_facts.entry(answered.subject.id).or_default().sip_port = Some(answered.port);
     }
 
-    pub(in crate::decide::compute) fn count_restart(&mut self, started: &JobStarted, at: Timestamp) {
-        let (JobKind::Restart, Some(subject)) = (&started.work, &started.subject) else { return };
+    pub(in crate::decide::compute) fn count_restart(&mut self, started: &TaskStarted, at: Timestamp) {
+        let (TaskKind::Restart, Some(subject)) = (&started.work, &started.subject) else { return };
         if started.by == Actor::System {
             let restarts = &mut self.service_facts.entry(subject.id).or_default().restarts;
             restarts.push(at);

@@ -1,12 +1,12 @@
 //! Shared pools: which hosts have the same one, and what follows a server between them.
 
-use log_format::event::{FailoverMode, JobKind, Leftover, LeftoverKind, RecoveryPoint, PoolRef, Step, StoreKind};
+use log_format::event::{FailoverMode, TaskKind, Leftover, LeftoverKind, RecoveryPoint, PoolRef, Step, StoreKind};
 use log_format::ids::{HostId, ServerId};
 
 use super::placement::Requirements;
 use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 /// Where another host could continue a server.
@@ -32,7 +32,7 @@ impl<'a> From<&'a RecoveryPoint> for Recovery<'a> {
     }
 }
 
-impl Job {
+impl Task {
     /// Whether the job gives its server another host within a shared pool, and so copies nothing.
     pub fn keeps_volume(&self) -> bool {
         self.steps().iter().any(|step| matches!(step, Step::Detach | Step::Fence))
@@ -40,7 +40,7 @@ impl Job {
 
     /// Whether the job moves its server to another pool of the same host.
     pub fn stays_on_host(&self) -> bool {
-        matches!(&self.work, JobKind::Move { to } if to.host == self.at.host)
+        matches!(&self.work, TaskKind::Move { to } if to.host == self.at.host)
     }
 }
 
@@ -119,9 +119,9 @@ impl Compute {
         let is_inside = |own: &Leftover| {
             own.server == server && own.place == *from && matches!(own.remains, LeftoverKind::Snapshot(_))
         };
-        for (leftover, job) in Vec::from_iter(self.leftovers.extract_if(.., |own, _| is_inside(own))) {
+        for (leftover, task) in Vec::from_iter(self.leftovers.extract_if(.., |own, _| is_inside(own))) {
             self.forget_leftover(&leftover);
-            self.leftovers.insert(Leftover { place: to.clone(), ..leftover }, job);
+            self.leftovers.insert(Leftover { place: to.clone(), ..leftover }, task);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{JobKind, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::event::{TaskKind, PoolRef, SnapshotPurpose, ServerSpec};
 use log_format::ids::{HostId, ServerId};
 
 use super::placement::Requirements;
@@ -67,11 +67,11 @@ impl Loads {
 
     fn as_asked(compute: &Compute) -> Self {
         let mut loads = Self::default();
-        for job in compute.open_jobs() {
-            let Some((id, to)) = job.server().zip(job.work.target()) else { continue };
-            if job.changes_host() {
+        for task in compute.open_tasks() {
+            let Some((id, to)) = task.server().zip(task.work.target()) else { continue };
+            if task.changes_host() {
                 loads.hosts.insert(id, to.host);
-            } else if matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. }) {
+            } else if matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. }) {
                 loads.targets.insert(id, to.host);
             }
         }
@@ -146,7 +146,7 @@ impl Compute {
     /// The moves that put servers where their settings ask, and then even out the hosts' memory.
     pub fn balance(&self) -> Vec<(&Server, HostId, MoveReason)> {
         let busy = BTreeSet::from_iter(
-            self.open_jobs().filter(|job| job.run().is_none()).filter_map(|job| job.server()),
+            self.open_tasks().filter(|task| task.run().is_none()).filter_map(|task| task.server()),
         );
         let can_move = |server: &&Server| {
             !busy.contains(&server.id)

@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use log_format::event::{
-    DEFAULT_SIP_PORT, EngineKind, Event, Feature, Forward, JobKind, JobOutcome, Privilege, Problem,
+    DEFAULT_SIP_PORT, EngineKind, Event, Feature, Forward, TaskKind, TaskOutcome, Privilege, Problem,
     ProblemCode, Protocol, HealthCheckSetting, Step, TestAccount, TestCall, TestCallFault, TestCallMade,
     TestCallOccasion, TestCallSet, TestCallSetting,
 };
-use log_format::ids::{JobId, SecretId, ServerId};
+use log_format::ids::{TaskId, SecretId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::Refused;
 use crate::decide::compute::command::TestCallCommand;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// How long after a failover or a rollback the call waits. Servers that still boot come first.
@@ -37,7 +37,7 @@ pub struct TestCalls {
     /// Whether any call to the server itself has worked.
     pub has_worked: bool,
     /// The update before whose command the call has worked.
-    worked_before: Option<JobId>,
+    worked_before: Option<TaskId>,
 }
 
 /// A test call in the log.
@@ -110,20 +110,20 @@ impl Compute {
     }
 
     /// Whether the copy in a restore test can have the account. An older one may lack it.
-    pub fn may_call_copy(&self, job: &Job) -> bool {
-        self.point_booted_by(job).is_some_and(|point| {
+    pub fn may_call_copy(&self, task: &Task) -> bool {
+        self.point_booted_by(task).is_some_and(|point| {
             let calls = self.test_calls(point.server);
             calls.setting == TestCallSetting::Template || calls.set_at < point.taken_at
         })
     }
 
     /// Whether the call has worked before the command of this update, and so must work after it.
-    pub fn call_must_work(&self, job: &Job) -> bool {
+    pub fn call_must_work(&self, task: &Task) -> bool {
         #[cfg(bug = "failed_call_rolls_back")]
         if log_format::planted::is_on("failed_call_rolls_back") {
             return true;
         }
-        job.server().is_some_and(|server| self.test_calls(server).worked_before == Some(job.id))
+        task.server().is_some_and(|server| self.test_calls(server).worked_before == Some(task.id))
     }
 
     /// Fails a call whose audio a phone outside could not send. The host's own packets pass no forward.
@@ -140,26 +140,26 @@ impl Compute {
     }
 
     /// The failover or rollback that has lately ended, and that no call has followed yet.
-    pub fn task_without_test_call(&self, server: &Server, now: Timestamp) -> Option<&Job> {
+    pub fn task_without_test_call(&self, server: &Server, now: Timestamp) -> Option<&Task> {
         let last_call = self.test_calls(server.id).last.map(|last| last.at);
-        self.recent_jobs(now).filter(|job| job.server() == Some(server.id)).find(|job| {
-            let Some((ended_at, JobOutcome::Completed)) = job.end else { return false };
-            let has_replaced = matches!(job.work, JobKind::Takeover { .. } | JobKind::Rollback { .. });
-            last_call < Some(ended_at) && (has_replaced || self.is_failover(job))
+        self.recent_tasks(now).filter(|task| task.server() == Some(server.id)).find(|task| {
+            let Some((ended_at, TaskOutcome::Completed)) = task.end else { return false };
+            let has_replaced = matches!(task.work, TaskKind::Takeover { .. } | TaskKind::Rollback { .. });
+            last_call < Some(ended_at) && (has_replaced || self.is_failover(task))
         })
     }
 
     /// The call that a server's host should make by itself now, and the task that causes it.
-    pub fn due_test_call(&self, server: &Server, now: Timestamp) -> Option<(TestCallOccasion, Option<JobId>)> {
+    pub fn due_test_call(&self, server: &Server, now: Timestamp) -> Option<(TestCallOccasion, Option<TaskId>)> {
         let serves = self.state_of(server) == ServerPhase::Running && self.outages().open_of(server.id).is_none();
         if !serves || self.is_in_update(server.id) || self.why_no_test_call(server).is_some() {
             return None;
         }
-        if let Some(job) = self.task_without_test_call(server, now) {
-            let is_rollback = matches!(job.work, JobKind::Rollback { .. });
+        if let Some(task) = self.task_without_test_call(server, now) {
+            let is_rollback = matches!(task.work, TaskKind::Rollback { .. });
             let occasion = if is_rollback { TestCallOccasion::Rollback } else { TestCallOccasion::Failover };
-            let has_settled = job.end.as_ref().is_some_and(|(at, _)| SETTLING_TIME <= now.since(*at));
-            return has_settled.then_some((occasion, Some(job.id)));
+            let has_settled = task.end.as_ref().is_some_and(|(at, _)| SETTLING_TIME <= now.since(*at));
+            return has_settled.then_some((occasion, Some(task.id)));
         }
         let calls = self.test_calls(server.id);
         let failed = calls.last.filter(|last| calls.is_trouble(&last.call))?;
@@ -191,7 +191,7 @@ impl Compute {
         calls.last = recorded;
         calls.has_worked |= made.call.works();
         if made.occasion == TestCallOccasion::BeforeUpdate {
-            calls.worked_before = made.job.filter(|_| made.call.works());
+            calls.worked_before = made.task.filter(|_| made.call.works());
         }
     }
 }
@@ -218,7 +218,7 @@ impl Rules<'_> {
             }
             TestCallCommand::Record(call) => {
                 let occasion = TestCallOccasion::Request;
-                Ok(vec![TestCallMade { subject, occasion, job: None, call }.into()])
+                Ok(vec![TestCallMade { subject, occasion, task: None, call }.into()])
             }
         }
     }
@@ -228,11 +228,11 @@ impl Rules<'_> {
         &self,
         id: ServerId,
         occasion: TestCallOccasion,
-        job: Option<JobId>,
+        task_id: Option<TaskId>,
         call: TestCall,
     ) -> Option<Vec<Event>> {
         let server = self.compute.server(id).filter(|server| self.compute.why_no_test_call(server).is_none())?;
-        let task = job.and_then(|job| self.compute.job(job)).filter(|task| task.server() == Some(id));
+        let task = task_id.and_then(|task_id| self.compute.task(task_id)).filter(|task| task.server() == Some(id));
         let is_at = |step| task.is_some_and(|task| task.step() == Some(step));
         let is_current = match occasion {
             TestCallOccasion::Request => false,
@@ -252,7 +252,7 @@ impl Rules<'_> {
         if !is_current || caller != self.command.origin.host {
             return None;
         }
-        let mut events = vec![TestCallMade { subject: server.subject(), occasion, job, call }.into()];
+        let mut events = vec![TestCallMade { subject: server.subject(), occasion, task: task_id, call }.into()];
         let is_broken = occasion == TestCallOccasion::Update && !call.works();
         if let Some(update) = task.filter(|task| is_broken && self.compute.call_must_work(task)) {
             let detail = format!("its test call worked before the command, and now {call}");

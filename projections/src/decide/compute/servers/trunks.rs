@@ -6,7 +6,7 @@ use log_format::event::{
 };
 use log_format::ids::ServerId;
 
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 /// How many removed servers a cluster remembers. An export of an earlier one counts as foreign.
@@ -93,8 +93,8 @@ impl Compute {
 
 /// Switches off the trunks of a new server whose image file has turned out to be an export. Only
 /// its host can tell that, once it has read the file.
-pub(in crate::decide::compute) fn trunks_off_after_export(job: &Job, server: &Server) -> Option<Event> {
-    if !matches!(job.output_of(Step::MakeVolume), Some(Output::UnpackedExport(_))) {
+pub(in crate::decide::compute) fn trunks_off_after_export(task: &Task, server: &Server) -> Option<Event> {
+    if !matches!(task.output_of(Step::MakeVolume), Some(Output::UnpackedExport(_))) {
         return None;
     }
     let mut after = server.profile.clone();

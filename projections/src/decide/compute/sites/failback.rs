@@ -9,17 +9,17 @@
 //! only when the failback completes, and the former one keeps its volume as data left behind.
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
+    Event, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
     Problem, SiteJudged, SnapshotPurpose, Step, ServerPowerSet, ServerLocation, ServerLocationSet,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use crate::decide::Refused;
-use crate::decide::compute::jobs::moves::server_moved_event;
+use crate::decide::compute::tasks::moves::server_moved_event;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 const STEPS: [Step; 5] = [Step::Fetch, Step::LastFetch, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume];
@@ -29,10 +29,10 @@ const MAX_TAKEOVERS_PER_ENTRY: usize = 256;
 /// How many snapshots of a server stay as bases for the next copy to one site.
 const BASES_PER_SITE: usize = 2;
 
-impl Job {
+impl Task {
     /// Whether the job fetches its server back from a site.
     pub fn is_failback(&self) -> bool {
-        matches!(self.work, JobKind::Rollback { .. }) && self.steps().contains(&Step::Fetch)
+        matches!(self.work, TaskKind::Rollback { .. }) && self.steps().contains(&Step::Fetch)
     }
 
     /// Whether the job fetches its server back to another host than the server's own.
@@ -44,16 +44,16 @@ impl Job {
 impl Compute {
     /// The servers that jobs are fetching back from a site.
     pub fn failbacks_from(&self, site: &str) -> Vec<ServerId> {
-        let own = self.open_jobs().filter(|job| job.is_failback() && job.site.as_deref() == Some(site));
-        own.filter_map(Job::server).collect()
+        let own = self.open_tasks().filter(|task| task.is_failback() && task.site.as_deref() == Some(site));
+        own.filter_map(Task::server).collect()
     }
 
     /// The site with which a new job may have to speak.
-    pub(in crate::decide::compute) fn site_used_by(&self, job: &Job) -> Option<String> {
-        if let JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } = &job.work {
+    pub(in crate::decide::compute) fn site_used_by(&self, task: &Task) -> Option<String> {
+        if let TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } = &task.work {
             return Some(site.clone());
         }
-        let away = self.taken_over_by(job.server()?).filter(|_| matches!(job.work, JobKind::Rollback { .. }));
+        let away = self.taken_over_by(task.server()?).filter(|_| matches!(task.work, TaskKind::Rollback { .. }));
         away.map(|away| away.site.clone())
     }
 }
@@ -145,13 +145,13 @@ impl Rules<'_> {
         }
         let place = self.place_for_failback(server, to)?;
         let steps = if place == server.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
-        let (job, label) = (self.new_job_id(), self.label_for_replaced_data(server, "left-behind-")?);
+        let (task, label) = (self.new_task_id(), self.label_for_replaced_data(server, "left-behind-")?);
         let point = RecoveryPointId::new(self.unique_bytes(b"failback"));
         let mut events =
-            self.end_jobs_or_refuse(server, |job| job.run().is_some() || self.waits_for_ever(job))?;
-        let work = JobKind::Rollback { point, from: place.clone(), label };
+            self.end_tasks_or_refuse(server, |task| task.run().is_some() || self.waits_for_ever(task))?;
+        let work = TaskKind::Rollback { point, from: place.clone(), label };
         events.extend(self.start(Some(server.subject()), place, work)?);
-        events.push(JobPlanned { job, steps, cause: None }.into());
+        events.push(TaskPlanned { task, steps, cause: None }.into());
         Ok(events)
     }
 
@@ -182,33 +182,33 @@ impl Rules<'_> {
     /// Adds what follows from the end of a failback. Its last snapshot is the base of the next copy.
     pub(in crate::decide::compute) fn end_failback(
         &self,
-        job: &Job,
-        ending: &JobOutcome,
+        task: &Task,
+        ending: &TaskOutcome,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let server = job.server().and_then(|id| self.compute.server(id)).filter(|_| job.is_failback());
-        let (Some(server), Some(site), Some(last)) = (server, job.site.clone(), job.source_point()) else { return };
-        let fetched = |point| leftover_in(&job.at, server.id, LeftoverKind::Snapshot(point));
-        leftovers.push(fetched(job.second_point()));
-        if *ending != JobOutcome::Completed {
+        let server = task.server().and_then(|id| self.compute.server(id)).filter(|_| task.is_failback());
+        let (Some(server), Some(site), Some(last)) = (server, task.site.clone(), task.source_point()) else { return };
+        let fetched = |point| leftover_in(&task.at, server.id, LeftoverKind::Snapshot(point));
+        leftovers.push(fetched(task.second_point()));
+        if *ending != TaskOutcome::Completed {
             let may_have_volume =
-                job.is_failback_to_another_host() && self.compute.host_with_blocking_leftover(job).is_none();
+                task.is_failback_to_another_host() && self.compute.host_with_blocking_leftover(task).is_none();
             leftovers.extend(
-                may_have_volume.then(|| leftover_in(&job.at, server.id, LeftoverKind::Volume(job.epoch))),
+                may_have_volume.then(|| leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch))),
             );
             return leftovers.push(fetched(last));
         }
-        if job.is_failback_to_another_host() {
-            events.push(server_moved_event(server, &job.at));
-            leftovers.push(leftover_in(&server.place, server.id, LeftoverKind::Diverged(job.epoch, job.point())));
+        if task.is_failback_to_another_host() {
+            events.push(server_moved_event(server, &task.at));
+            leftovers.push(leftover_in(&server.place, server.id, LeftoverKind::Diverged(task.epoch, task.point())));
         }
         let (subject, purpose) = (server.subject(), SnapshotPurpose::SentToSite(site.clone()));
         let taken_at = self.to_clock_time(self.now.log);
         let point = RecoveryPoint {
             server: server.id,
             id: last,
-            place: job.at.clone(),
+            place: task.at.clone(),
             purpose,
             taken_at,
             profile: server.profile.clone(),
@@ -230,7 +230,7 @@ impl Rules<'_> {
         let older = self.compute.points_of(new.server).iter().rev().filter(|point| point.purpose == new.purpose);
         older
             .skip(BASES_PER_SITE - 1)
-            .filter(|point| !self.is_used_by_open_job(point))
+            .filter(|point| !self.is_used_by_open_task(point))
             .map(snapshot)
             .collect()
     }

@@ -2,7 +2,7 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    Dataset, DatasetDefined, JobKind, OwnRules, RecoveryPointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
+    Dataset, DatasetDefined, TaskKind, OwnRules, RecoveryPointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
     SnapshotPurpose, Subject, ServerAdded, ServerAdopted, ServerImported, ServerOption, ServerSpec,
 };
 use log_format::ids::{Epoch, ServerId};
@@ -200,7 +200,7 @@ impl Rules<'_> {
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
         let brought = self.bring_reachability((subject.id, &spec), &given, Origin::Manifest(original));
-        let mut events = self.add_server(spec, place, is_on, JobKind::Import)?;
+        let mut events = self.add_server(spec, place, is_on, TaskKind::Import)?;
         events.extend(brought);
         events.extend(original.map(|original| ServerImported { subject, original }.into()));
         Ok(events)
@@ -209,7 +209,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn adopt_pool(&self, place: PoolRef, path: String) -> Decided {
         check_path("path", &path)?;
         self.check_new_pool(&place)?;
-        self.start(None, place, JobKind::AdoptPool(path))
+        self.start(None, place, TaskKind::AdoptPool(path))
     }
 
     /// Refuses a caller who may not adopt, and a pool that the cluster lacks.

@@ -305,8 +305,8 @@ impl<'a> Rules<'a> {
         if self.compute.plans().any(|plan| copies_there(&plan.schedule.destination)) {
             return Err(Refused::InUse(name.to_owned(), "replication jobs"));
         }
-        let is_busy = self.compute.open_jobs().any(|job| job.site.as_deref() == Some(name));
-        if is_busy || points.iter().any(|point| self.is_used_by_open_job(point)) {
+        let is_busy = self.compute.open_tasks().any(|task| task.site.as_deref() == Some(name));
+        if is_busy || points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
         let parts = self.compute.servers_of_source(name).filter_map(|(id, own)| own.unfinished_point(id));

@@ -12,7 +12,7 @@ use log_format::event::{
     Event, Feature, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, SitePointExpected, SitePointReceived,
     SnapshotPurpose, SourcePolicy, StoreKind, ServerSpec,
 };
-use log_format::ids::{JobId, RecoveryPointId, ServerId};
+use log_format::ids::{TaskId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use super::incoming::MAX_FOUND_POINTS;
@@ -107,7 +107,7 @@ impl Compute {
     pub(in crate::decide::compute) fn is_point_of_another(&self, id: RecoveryPointId, server: ServerId) -> bool {
         let is_own = self.points_of(server).iter().any(|point| point.id == id);
         (self.facts.contains_key(&id) && !is_own)
-            || self.job(JobId::new(id.get())).is_some_and(|job| job.server() != Some(server))
+            || self.task(TaskId::new(id.get())).is_some_and(|task| task.server() != Some(server))
     }
 
     /// Lets the point after a dropped one count the dropped stream too, since it may share all of
@@ -132,7 +132,7 @@ impl Rules<'_> {
     fn check_source_server(&self, site: &str, server: ServerId, name: &str) -> Result<(), Refused> {
         let is_known = self.compute.server(server).is_some()
             || !self.compute.points_of(server).is_empty()
-            || self.compute.job(JobId::new(server.get())).is_some()
+            || self.compute.task(TaskId::new(server.get())).is_some()
             || self.compute.images().any(|added| added.image.id.snapshot().0 == server);
         match self.compute.source_server(server) {
             Some(own) if own.site != site => Err(Refused::Exists("virtual server", server.to_string())),
@@ -267,7 +267,7 @@ impl Rules<'_> {
         let newest = newest.min(MAX_KEPT_POINTS as usize);
         let older = self.compute.held_points(server, policy).into_iter().rev().skip(newest);
         let over =
-            older.filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_job(point));
+            older.filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_task(point));
         over.map(|(point, _)| snapshot(point)).collect()
     }
 }

@@ -4,7 +4,7 @@
 //! in a lost source's place stops nothing at the site.
 
 use log_format::event::{
-    Event, JobKind, PowerAtSiteSet, SettingsAtSource, SnapshotPurpose, SourceServerSet, SourceState,
+    Event, TaskKind, PowerAtSiteSet, SettingsAtSource, SnapshotPurpose, SourceServerSet, SourceState,
     ServerPowerSet, ServerSpec,
 };
 use log_format::ids::ServerId;
@@ -13,7 +13,7 @@ use crate::decide::Accounts;
 use crate::decide::compute::command::ReportedServer;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::sites::ReportedState;
 use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::check_name;
@@ -25,9 +25,9 @@ const MAX_REPORTED_PER_ENTRY: usize = 64;
 
 /// The source's side.
 impl Compute {
-    pub(in crate::decide::compute) fn note_copy_to_site(&mut self, job: &Job) {
-        let (JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. }, Some(id)) =
-            (&job.work, job.server())
+    pub(in crate::decide::compute) fn note_copy_to_site(&mut self, task: &Task) {
+        let (TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. }, Some(id)) =
+            (&task.work, task.server())
         else {
             return;
         };

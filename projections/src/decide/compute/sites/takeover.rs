@@ -4,11 +4,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobOutcome,
-    JobStarted, Nic, RecoveryPoint, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
+    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, TaskKind, TaskOutcome,
+    TaskStarted, Nic, RecoveryPoint, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
     SourcePolicy, Subject, Text, ServerAdded, ServerOption, ServerPowerSet, ServerSpec, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{JobId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{TaskId, RecoveryPointId, RunId, ServerId};
 
 use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
@@ -158,7 +158,7 @@ impl<'a> Rules<'a> {
             ServerLocationSet { site: site.clone(), subject: subject.clone(), location }.into(),
             ServerAdded { server: id, profile, place: place.clone(), is_on: true }.into(),
         ];
-        events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: from.id })?);
+        events.extend(self.start(Some(subject), place, TaskKind::Restore { of: id, point: from.id })?);
         events.extend(self.switch_lists(site, RuleMode::Enforce));
         events.extend(brought);
         Ok(events)
@@ -257,7 +257,7 @@ impl<'a> Rules<'a> {
         let Some(server_record) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
         };
-        let (server, job) = (&server_record.profile.name, JobId::new(point.get()));
+        let (server, task) = (&server_record.profile.name, TaskId::new(point.get()));
         if server_record.place.host != policy.host {
             let host = self.host_name(policy.host);
             return refuse(format!(
@@ -269,12 +269,12 @@ impl<'a> Rules<'a> {
             return Err(Refused::Exists("recovery point", point.to_string()));
         }
         let is_held = self.compute.source_server(id).is_some_and(|own| own.returning == Some(point));
-        match self.compute.job(job).map(|job| (job, job.end.as_ref().map(|(_, outcome)| outcome))) {
+        match self.compute.task(task).map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome))) {
             Some(_) if is_last && !is_held => refuse(format!("{server} was started again at the site")),
-            Some((_, Some(JobOutcome::Failed(problem)))) => {
+            Some((_, Some(TaskOutcome::Failed(problem)))) => {
                 refuse(format!("the site cannot take a snapshot of {server}: {problem}"))
             }
-            Some((_, Some(JobOutcome::Cancelled(_)))) => {
+            Some((_, Some(TaskOutcome::Cancelled(_)))) => {
                 refuse(format!("another task at the site has cancelled the snapshot of {server}"))
             }
             Some(_) => Ok(Vec::new()),
@@ -286,11 +286,11 @@ impl<'a> Rules<'a> {
             }
             None if is_last && self.compute.state_of(server_record) != ServerPhase::Stopped => Ok(Vec::new()),
             None => {
-                self.refuse_if_busy(server_record, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+                self.refuse_if_busy(server_record, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
                 let (at, purpose) = (server_record.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
                 let work =
-                    JobKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
-                Ok(vec![JobStarted { job, subject: Some(server_record.subject()), at, work, by: self.actor() }.into()])
+                    TaskKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
+                Ok(vec![TaskStarted { task, subject: Some(server_record.subject()), at, work, by: self.actor() }.into()])
             }
         }
     }

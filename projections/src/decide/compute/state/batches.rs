@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    BatchAction, BatchAdvanced, BatchOrdered, JobKind, JobStarted, Subject, BatchItem, BatchItemState, UpdateCommand,
+    BatchAction, BatchAdvanced, BatchOrdered, TaskKind, TaskStarted, Subject, BatchItem, BatchItemState, UpdateCommand,
 };
-use log_format::ids::{BatchId, CommandId, JobId, ServerId};
+use log_format::ids::{BatchId, CommandId, TaskId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +40,7 @@ pub struct Batch {
     pub update: Option<UpdateCommand>,
     /// The job that has updated each server. Its turn may have gone on with a rollback.
     #[serde(default)]
-    pub updated_by: BTreeMap<ServerId, JobId>,
+    pub updated_by: BTreeMap<ServerId, TaskId>,
 }
 
 /// Whether an action switches its servers on or off, if it does either.
@@ -118,9 +118,9 @@ impl Compute {
         self.change_batch(advanced.batch, at, |batch| batch.items.extend(items));
     }
 
-    pub(super) fn note_update(&mut self, started: &JobStarted, at: Timestamp) {
-        if let (JobKind::Update { batch, .. }, Some(subject)) = (&started.work, &started.subject) {
-            self.change_batch(*batch, at, |batch| _ = batch.updated_by.insert(subject.id, started.job));
+    pub(super) fn note_update(&mut self, started: &TaskStarted, at: Timestamp) {
+        if let (TaskKind::Update { batch, .. }, Some(subject)) = (&started.work, &started.subject) {
+            self.change_batch(*batch, at, |batch| _ = batch.updated_by.insert(subject.id, started.task));
         }
     }
 

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use log_format::event::{LeaseAbsence, FenceStage, Forwards, JobOutcome, ServerNetwork};
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::event::{LeaseAbsence, FenceStage, Forwards, TaskOutcome, ServerNetwork};
+use log_format::ids::{HostId, TaskId, ServerId};
 use log_format::time::Timestamp;
 
-use super::job::Job;
+use super::task::Task;
 use super::{Compute, Server};
 
 /// Each part is made when a reader first needs it, and is dropped after the next event. So the fold
@@ -15,7 +15,7 @@ use super::{Compute, Server};
 #[derive(Debug, Clone, Default)]
 pub(super) struct Derived {
     booked: OnceLock<BTreeMap<HostId, u64>>,
-    failed_failovers: OnceLock<BTreeMap<ServerId, JobId>>,
+    failed_failovers: OnceLock<BTreeMap<ServerId, TaskId>>,
     by_host: OnceLock<BTreeMap<HostId, Vec<ServerId>>>,
     fallen_silent: OnceLock<Vec<(HostId, Timestamp)>>,
     by_network: OnceLock<BTreeMap<String, BTreeSet<ServerId>>>,
@@ -27,8 +27,8 @@ impl Compute {
     /// The bytes of memory of a host's servers, running or not, and of those on their way there.
     pub fn booked_memory(&self, host: HostId) -> u64 {
         let booked = self.derived.booked.get_or_init(|| {
-            let moves = self.open_jobs().filter(|job| job.changes_host());
-            let coming = moves.filter_map(|job| Some((job.work.target()?.host, self.server(job.server()?)?)));
+            let moves = self.open_tasks().filter(|task| task.changes_host());
+            let coming = moves.filter_map(|task| Some((task.work.target()?.host, self.server(task.server()?)?)));
             let there = self.servers().map(|server| (server.place.host, server));
             let mut booked = BTreeMap::<HostId, u64>::new();
             for (host, server) in there.chain(coming.filter(|(to, server)| server.place.host != *to)) {
@@ -40,15 +40,15 @@ impl Compute {
     }
 
     /// The newest failover of a server that has failed.
-    pub(crate) fn failed_failover(&self, server: ServerId) -> Option<&Job> {
+    pub(crate) fn failed_failover(&self, server: ServerId) -> Option<&Task> {
         let failed = self.derived.failed_failovers.get_or_init(|| {
-            let ended = self.ended.iter().filter_map(|id| self.job(*id));
+            let ended = self.ended.iter().filter_map(|id| self.task(*id));
             ended
-                .filter(|job| matches!(job.end, Some((_, JobOutcome::Failed(_)))) && self.is_failover(job))
-                .filter_map(|job| Some((job.server()?, job.id)))
+                .filter(|task| matches!(task.end, Some((_, TaskOutcome::Failed(_)))) && self.is_failover(task))
+                .filter_map(|task| Some((task.server()?, task.id)))
                 .collect()
         });
-        self.job(*failed.get(&server)?)
+        self.task(*failed.get(&server)?)
     }
 
     /// Whether a host can run servers, and Palisade has not stopped there in order.

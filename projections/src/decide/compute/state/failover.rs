@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{LeaseAbsence, LeasePolicy};
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::ids::{HostId, TaskId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ pub struct Drain {
     /// The servers that have left during the drain and have not moved since, with their hosts.
     pub(in crate::decide::compute) moved: BTreeMap<ServerId, HostId>,
     /// The move of each server since a person last asked. A move that fails is not repeated.
-    pub(in crate::decide::compute) attempts: BTreeMap<ServerId, JobId>,
+    pub(in crate::decide::compute) attempts: BTreeMap<ServerId, TaskId>,
 }
 
 impl Drain {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostCapabilitiesReported,
-    JobKind, JobStepDone, MailEvent, MembershipEvent, NetworkServicesSet, Output, Pool, PoolRef, Selection,
+    TaskKind, TaskStepDone, MailEvent, MembershipEvent, NetworkServicesSet, Output, Pool, PoolRef, Selection,
     Step, ServerAdded, ServerChanged, ServerMoved, ServerObserved, ServerOption, ServerPowerSet, ServerSpec,
 };
 use log_format::ids::{CommandId, Epoch, Level, ServerId};
@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use super::copies::History;
 use super::defaults::EffectiveDefaults;
 use super::derived::Derived;
-use super::job::StepResult;
+use super::task::StepResult;
 use super::{Compute, EngineHost, ScheduleState, Server};
 use crate::alert_kinds::AlertKind;
 
@@ -117,7 +117,7 @@ impl Compute {
             ComputeEvent::ServerAdded(ServerAdded { server, .. })
             | ComputeEvent::ServerChanged(ServerChanged { server, .. }) => self.update_safety(*server),
             ComputeEvent::ServerMoved(moved) => self.update_safety(moved.subject.id),
-            ComputeEvent::JobHandedOver(_)
+            ComputeEvent::TaskHandedOver(_)
             | ComputeEvent::ScheduleDefined(_)
             | ComputeEvent::ScheduleRemoved(_)
             | ComputeEvent::FailoverSet(_)
@@ -140,11 +140,11 @@ impl Compute {
             ComputeEvent::UsageRecorded(recorded) => self.usage.apply(recorded),
             ComputeEvent::BillingZoneSet(set) => self.usage.set_zone(&set.time_zone),
             ComputeEvent::LimitsImposed(imposed) => self.apply_limits_imposed(imposed),
-            ComputeEvent::JobCharged(charged) => {
-                self.jobs.entry(charged.job).and_modify(|job| job.is_charged = true);
+            ComputeEvent::TaskCharged(charged) => {
+                self.tasks.entry(charged.task).and_modify(|task| task.is_charged = true);
             }
             ComputeEvent::PhonesCounted(counted) => {
-                self.jobs.entry(counted.job).and_modify(|job| job.phones = Some(counted.count.clone()));
+                self.tasks.entry(counted.task).and_modify(|task| task.phones = Some(counted.count.clone()));
             }
             ComputeEvent::VolumeMeasured(measured) => {
                 self.customer_limits.volumes.insert(measured.subject.id, measured.bytes);
@@ -158,7 +158,7 @@ impl Compute {
             ComputeEvent::FailoverSet(set) => {
                 self.plans.entry(set.schedule.clone()).and_modify(|plan| plan.failover = set.policy);
             }
-            ComputeEvent::JobDeadlineSet(set) => self.apply_deadline(set, at),
+            ComputeEvent::TaskDeadlineSet(set) => self.apply_deadline(set, at),
             ComputeEvent::DrainSet(set) => self.apply_drain_set(set, at),
             ComputeEvent::RepositoryDefined(defined) => self.apply_repository_defined(defined),
             ComputeEvent::StateBackedUp(done) => self.apply_state_backed_up(&done.dataset, at),
@@ -262,7 +262,7 @@ impl Compute {
             ComputeEvent::ImageUnpacked(unpacked) => self.apply_image_unpacked(unpacked),
             ComputeEvent::ImageRemoved(removed) => drop(self.images.remove(&removed.name)),
             ComputeEvent::GuestSetupSealed(sealed) => {
-                self.jobs.entry(sealed.job).and_modify(|job| job.setup = Some(sealed.setup.clone()));
+                self.tasks.entry(sealed.task).and_modify(|task| task.setup = Some(sealed.setup.clone()));
             }
             ComputeEvent::ServerEntered(entered) => self.note_access(&entered.access),
             ComputeEvent::SnapshotRemoved(_) => {}
@@ -290,23 +290,23 @@ impl Compute {
             ComputeEvent::ServerMoved(moved) => self.apply_server_moved(moved, at),
             ComputeEvent::ServerRemoved(removed) => self.apply_server_removed(removed.subject.id, at),
             ComputeEvent::SipAnswered(answered) => self.apply_sip_answered(answered),
-            ComputeEvent::JobStarted(started) => self.apply_job_started(started, command, at),
-            ComputeEvent::JobPlanned(planned) => self.apply_job_plan(planned),
-            ComputeEvent::JobStepDone(done) => self.apply_step_done(done, at),
-            ComputeEvent::JobStepFailed(failed) => {
-                if let Some(job) = self.jobs.get_mut(&failed.job) {
-                    (job.failures, job.problem) =
-                        (job.failures.saturating_add(1), Some(failed.problem.clone()));
+            ComputeEvent::TaskStarted(started) => self.apply_task_started(started, command, at),
+            ComputeEvent::TaskPlanned(planned) => self.apply_task_plan(planned),
+            ComputeEvent::TaskStepDone(done) => self.apply_step_done(done, at),
+            ComputeEvent::TaskStepFailed(failed) => {
+                if let Some(task) = self.tasks.get_mut(&failed.task) {
+                    (task.failures, task.problem) =
+                        (task.failures.saturating_add(1), Some(failed.problem.clone()));
                 }
             }
-            ComputeEvent::JobHandedOver(handed) => {
-                let Some(job) = self.jobs.get_mut(&handed.job) else { return };
-                (job.at, job.epoch, job.failures) = (handed.to.clone(), job.epoch.next(), 0);
-                if let Some(server) = job.server().and_then(|id| self.servers.get_mut(&id)) {
-                    (server.place, server.epoch) = (job.at.clone(), job.epoch);
+            ComputeEvent::TaskHandedOver(handed) => {
+                let Some(task) = self.tasks.get_mut(&handed.task) else { return };
+                (task.at, task.epoch, task.failures) = (handed.to.clone(), task.epoch.next(), 0);
+                if let Some(server) = task.server().and_then(|id| self.servers.get_mut(&id)) {
+                    (server.place, server.epoch) = (task.at.clone(), task.epoch);
                 }
             }
-            ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
+            ComputeEvent::TaskEnded(ended) => self.apply_task_ended(ended, at),
             ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted, at),
             ComputeEvent::LeftoverRemoved(removed) => self.forget_leftover(&removed.leftover),
             ComputeEvent::RecoveryPointKept(kept) => self.keep_point(&kept.point, at),
@@ -388,9 +388,9 @@ impl Compute {
             self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
             self.servers.entry(id).and_modify(|server| server.was_stopped_at_site = false);
         }
-        for job in &self.open {
-            if let Some(job) = self.jobs.get_mut(job).filter(|job| job.server() == Some(id)) {
-                job.is_switched_off = !set.is_on;
+        for task in &self.open {
+            if let Some(task) = self.tasks.get_mut(task).filter(|task| task.server() == Some(id)) {
+                task.is_switched_off = !set.is_on;
             }
         }
         self.change_desired_state(id, |server| {
@@ -413,14 +413,14 @@ impl Compute {
         }
     }
 
-    fn apply_step_done(&mut self, JobStepDone { job: id, step, output }: &JobStepDone, at: Timestamp) {
-        let Some(job) = self.jobs.get_mut(id) else { return };
-        job.done.push(StepResult { step: *step, at, output: output.clone() });
-        (job.failures, job.problem) = (0, None);
+    fn apply_step_done(&mut self, TaskStepDone { task: id, step, output }: &TaskStepDone, at: Timestamp) {
+        let Some(task) = self.tasks.get_mut(id) else { return };
+        task.done.push(StepResult { step: *step, at, output: output.clone() });
+        (task.failures, task.problem) = (0, None);
         // The server stays on its host, and must not be shown as running until it runs again.
         if *step == Step::Stop
-            && matches!(job.work, JobKind::Restart | JobKind::Rollback { .. })
-            && let Some(server) = job.server()
+            && matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. })
+            && let Some(server) = task.server()
         {
             let stop = if let Output::Stopped(stop) = output { Some(*stop) } else { None };
             self.change_desired_state(server, |server| {
@@ -528,10 +528,10 @@ impl Compute {
         self.set_new_host(subject.id, to, at);
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
-        if let Some(job) =
-            self.ended.back().and_then(|job| self.jobs.get_mut(job)).filter(|_| mac_held_by.is_some())
+        if let Some(task) =
+            self.ended.back().and_then(|task| self.tasks.get_mut(task)).filter(|_| mac_held_by.is_some())
         {
-            job.mac_held_by.clone_from(mac_held_by);
+            task.mac_held_by.clone_from(mac_held_by);
         }
     }
 
@@ -595,7 +595,7 @@ impl Compute {
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
-        self.forget_jobs_of_gone_servers();
+        self.forget_tasks_of_gone_servers();
         gone.iter().for_each(|server| self.forget_certificate(server));
         gone.iter().for_each(|server| self.pass_image_on(id, &server.place));
         gone.iter().for_each(|server| self.forget_server_in_sites(id, server.epoch));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use log_format::event::{
-    CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, JobKind, KeptUser, NetworkFence,
+    CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, TaskKind, KeptUser, NetworkFence,
     NetworkPolicy, NetworkServices, CustomerDescribed, CustomerKept, CustomerTollsSet, CustomerUndeleted,
     RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, ServerKept, ServerNetwork, ServerUndeleted,
 };
@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::certificates::CustomerCertificates;
-use super::job::Job;
+use super::task::Task;
 use super::owners::{CustomerIdentity, Ownership};
 use super::customer_lists::CustomerLists;
 use super::servers::ServiceFacts;
@@ -247,14 +247,14 @@ impl Compute {
     }
 
     /// Whether a job brings a deleted server back under its id. A site's takeover looks the same.
-    pub(in crate::decide::compute) fn is_undelete(&self, job: &Job) -> bool {
-        matches!(job.work, JobKind::Restore { of, .. }
-            if job.server() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
+    pub(in crate::decide::compute) fn is_undelete(&self, task: &Task) -> bool {
+        matches!(task.work, TaskKind::Restore { of, .. }
+            if task.server() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
     }
 
     /// A server that is back is not kept any more.
-    pub(super) fn note_undeleted(&mut self, job: &Job) {
-        if let Some(id) = job.server().filter(|_| self.is_undelete(job)) {
+    pub(super) fn note_undeleted(&mut self, task: &Task) {
+        if let Some(id) = task.server().filter(|_| self.is_undelete(task)) {
             self.kept.servers.remove(&id);
         }
     }

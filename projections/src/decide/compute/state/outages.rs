@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{
-    Alert, ComputeEvent, Condition, Feature, JobKind, JobOutcome, JobStarted, JobStepDone, OutageCause,
+    Alert, ComputeEvent, Condition, Feature, TaskKind, TaskOutcome, TaskStarted, TaskStepDone, OutageCause,
     OutageEnded, Output, PhonesBack, ServerOutage, Step, ServerLocation,
 };
-use log_format::ids::{HostId, JobId, ServerId};
+use log_format::ids::{HostId, TaskId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::job::Job;
+use super::task::Task;
 use super::usage::{MAX_MONTHS, Month, UsageBook};
 use super::{Compute, Server};
 use crate::alert_kinds::AlertKind;
@@ -117,8 +117,8 @@ impl Outages {
     }
 
     /// The outage in which a task has stopped its server.
-    pub fn of_job(&self, job: JobId) -> Option<&OutageRecord> {
-        self.all().find(|record| record.outage.job == Some(job))
+    pub fn of_task(&self, task: TaskId) -> Option<&OutageRecord> {
+        self.all().find(|record| record.outage.task == Some(task))
     }
 
     /// The end of a server's last outage.
@@ -196,14 +196,14 @@ impl Compute {
         let (server, from) = (self.servers.get(&id)?, from.max(self.outages.last_end(id)));
         let (subject, host) = (server.subject(), server.place.host);
         let outage =
-            ServerOutage { subject, host, cause, is_observed: false, from, job: None, lost_since: None };
+            ServerOutage { subject, host, cause, is_observed: false, from, task: None, lost_since: None };
         let record = OutageRecord { outage, until: None, calls_cut: None, phones: None };
         Some(&mut self.outages.open.entry(id).or_insert(record).outage)
     }
 
-    fn observe_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp, job: Option<JobId>) {
+    fn observe_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp, task: Option<TaskId>) {
         if let Some(outage) = self.begin_outage(id, cause, from) {
-            (outage.is_observed, outage.job) = (true, job.or(outage.job));
+            (outage.is_observed, outage.task) = (true, task.or(outage.task));
         }
     }
 
@@ -211,10 +211,10 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events begin or end an outage")]
     pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
         match event {
-            ComputeEvent::JobStarted(started) => _ = self.follow_takeover_at_site(started, at),
-            ComputeEvent::JobStepDone(done) => _ = self.follow_step(done, at),
-            ComputeEvent::JobEnded(ended) if ended.ending == JobOutcome::Completed => {
-                _ = self.note_loss(ended.job)
+            ComputeEvent::TaskStarted(started) => _ = self.follow_takeover_at_site(started, at),
+            ComputeEvent::TaskStepDone(done) => _ = self.follow_step(done, at),
+            ComputeEvent::TaskEnded(ended) if ended.ending == TaskOutcome::Completed => {
+                _ = self.note_loss(ended.task)
             }
             ComputeEvent::ServerPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
             ComputeEvent::ServerObserved(observed)
@@ -236,7 +236,7 @@ impl Compute {
             }
             ComputeEvent::PhonesCounted(counted) => {
                 let mut all = self.outages.open.values_mut().chain(self.outages.ended.iter_mut().rev());
-                if let Some(record) = all.find(|record| record.outage.job == Some(counted.job)) {
+                if let Some(record) = all.find(|record| record.outage.task == Some(counted.task)) {
                     record.phones = Some(counted.count.clone());
                 }
             }
@@ -283,56 +283,56 @@ impl Compute {
     }
 
     /// A site restores a source's server under its own id.
-    fn follow_takeover_at_site(&mut self, started: &JobStarted, at: Timestamp) -> Option<()> {
-        let JobKind::Restore { of, .. } = started.work else { return None };
+    fn follow_takeover_at_site(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
+        let TaskKind::Restore { of, .. } = started.work else { return None };
         started.subject.as_ref().filter(|own| own.id == of && self.server(of).is_some_and(|server| server.is_on))?;
         let source = self.site(&self.source_server(of)?.site)?;
         let from = source.problem.as_ref().map_or(at, |(since, _)| *since);
-        self.observe_outage(of, OutageCause::SiteTakeover, from, Some(started.job));
+        self.observe_outage(of, OutageCause::SiteTakeover, from, Some(started.task));
         Some(())
     }
 
-    fn follow_step(&mut self, JobStepDone { job, step, output }: &JobStepDone, at: Timestamp) -> Option<()> {
-        let job = self.job(*job)?;
-        let (server, task) = (self.server(job.server()?)?, Some(job.id));
+    fn follow_step(&mut self, TaskStepDone { task: task_id, step, output }: &TaskStepDone, at: Timestamp) -> Option<()> {
+        let task = self.task(*task_id)?;
+        let (server, task_id) = (self.server(task.server()?)?, Some(task.id));
         let (id, runs) = (server.id, server.is_on && matches!(server.condition.0, Condition::Running(_)));
         if let Output::Arrived(millis) = output {
             let pause = Duration::from_millis((*millis).into());
             if NOTICED_PAUSE <= pause && self.outages.open_of(id).is_none() {
-                self.observe_outage(id, OutageCause::Move, at.before(pause), task);
+                self.observe_outage(id, OutageCause::Move, at.before(pause), task_id);
                 self.outages.end(id, at, &self.usage);
             }
         } else if *step == Step::LastFetch {
             // The site has stopped the server when this step began.
-            let from = job.done.last().map_or(job.started_at, |before| before.at);
-            self.observe_outage(id, OutageCause::Move, from, task);
+            let from = task.done.last().map_or(task.started_at, |before| before.at);
+            self.observe_outage(id, OutageCause::Move, from, task_id);
         } else if *step == Step::Stop && (runs || self.outages.open_of(id).is_some()) {
-            let cause = self.cause_of_stop(job, server)?;
+            let cause = self.cause_of_stop(task, server)?;
             let took = if let Output::Stopped(stop) = output { stop.took_millis } else { 0 };
-            self.observe_outage(id, cause, at.before(Duration::from_millis(took)), task);
+            self.observe_outage(id, cause, at.before(Duration::from_millis(took)), task_id);
         }
         Some(())
     }
 
-    fn cause_of_stop(&self, job: &Job, server: &Server) -> Option<OutageCause> {
+    fn cause_of_stop(&self, task: &Task, server: &Server) -> Option<OutageCause> {
         let fault = self.outage_of(server).map(|(outage, _)| cause_of(outage));
-        if matches!(job.work, JobKind::Takeover { .. }) {
+        if matches!(task.work, TaskKind::Takeover { .. }) {
             Some(fault.unwrap_or(OutageCause::Takeover))
-        } else if matches!(job.work, JobKind::Rollback { .. }) {
+        } else if matches!(task.work, TaskKind::Rollback { .. }) {
             Some(OutageCause::Rollback)
-        } else if job.work == JobKind::Restart {
+        } else if task.work == TaskKind::Restart {
             Some(OutageCause::Restart)
         } else {
-            job.changes_host().then_some(OutageCause::Move)
+            task.changes_host().then_some(OutageCause::Move)
         }
     }
 
     /// A failback brings all writes along.
-    fn note_loss(&mut self, job: JobId) -> Option<()> {
-        let job = self.job(job).filter(|job| job.result_of(Step::LastFetch).is_none())?;
-        let (id, point, task) = (job.server()?, job.source_point()?, job.id);
-        let taken_at = self.points_of(job.reads()?).iter().find(|own| own.id == point)?.taken_at;
-        let open = self.outages.open.get_mut(&id).filter(|open| open.outage.job == Some(task))?;
+    fn note_loss(&mut self, task: TaskId) -> Option<()> {
+        let task = self.task(task).filter(|task| task.result_of(Step::LastFetch).is_none())?;
+        let (id, point, task_id) = (task.server()?, task.source_point()?, task.id);
+        let taken_at = self.points_of(task.reads()?).iter().find(|own| own.id == point)?.taken_at;
+        let open = self.outages.open.get_mut(&id).filter(|open| open.outage.task == Some(task_id))?;
         open.outage.lost_since = Some(taken_at);
         Some(())
     }
@@ -359,7 +359,7 @@ impl Compute {
     fn follow_fault(&mut self, id: ServerId, served_until: Option<Timestamp>, at: Timestamp) -> Option<()> {
         let server = self.server(id).filter(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))?;
         let is_of_host = self.outages.open_of(id).is_some_and(|open| {
-            open.job.is_none() && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
+            open.task.is_none() && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
         });
         match self.outage_of(server).filter(|(outage, _)| *outage != OutageReason::Pool) {
             Some((outage, since)) => {

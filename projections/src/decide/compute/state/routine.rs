@@ -188,7 +188,7 @@ impl Compute {
         for (point, keep) in [(point, usize::from(keep)), (base, BASE_SNAPSHOTS_PER_TARGET)] {
             self.keep_point(&point, at);
             let is_displaced = |peer: &&RecoveryPoint| peer.purpose == point.purpose && peer.place == point.place;
-            let is_read = |peer: &RecoveryPoint| self.open_jobs().any(|job| job.source_point() == Some(peer.id));
+            let is_read = |peer: &RecoveryPoint| self.open_tasks().any(|task| task.source_point() == Some(peer.id));
             let older = self.points_of(id).iter().rev().filter(is_displaced).skip(keep);
             for spent in Vec::from_iter(older.filter(|peer| !is_read(peer)).map(|peer| peer.id)) {
                 self.forget_points(id, |peer| peer.id == spent && peer.place == point.place);

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Destination, HostFault, JobKind, RecoveryPoint, PoolRef, SnapshotPurpose, Step};
+use log_format::event::{Destination, HostFault, TaskKind, RecoveryPoint, PoolRef, SnapshotPurpose, Step};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Compute, Job};
+use projections::decide::{Compute, Task};
 
 use crate::servers::plain::START;
 use crate::servers::sequences::messages::Question;
@@ -23,7 +23,7 @@ impl World {
     /// A person has removed copies of one server or of any, so its move need not keep their number.
     pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<ServerId>, exemption: Exemption) {
         for (id, (_, own)) in &mut self.judge.moves {
-            if only.is_none() || only == self.source.state().job(*id).and_then(Job::server) {
+            if only.is_none() || only == self.source.state().task(*id).and_then(Task::server) {
                 own.get_or_insert(exemption);
             }
         }
@@ -38,23 +38,23 @@ impl World {
             && self.judge.replaced.get(&id).is_none_or(|(first, _)| writes.has(copy, *first))
     }
 
-    pub(super) fn check_age_at_start(&mut self, job: &Job, id: ServerId) {
+    pub(super) fn check_age_at_start(&mut self, task: &Task, id: ServerId) {
         let state = self.source.state();
-        if let Some((plan, _)) = job.run().and_then(|run| state.run(run)) {
+        if let Some((plan, _)) = task.run().and_then(|run| state.run(run)) {
             self.judge
                 .replaced
                 .entry(id)
                 .and_modify(|(_, tried)| _ = tried.insert(plan.schedule.name.clone()));
-        } else if let JobKind::Move { .. } = job.work {
+        } else if let TaskKind::Move { .. } = task.work {
             // The points of a server whose copies a person has just switched off are about to go.
             let is_copied = state.server(id).is_some_and(|server| {
                 state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
             });
-            let is_leaving = state.is_shared(&job.at) && !job.keeps_volume();
+            let is_leaving = state.is_shared(&task.at) && !task.keeps_volume();
             let exemption =
                 is_leaving.then_some(Exemption::LeavesCeph).or((!is_copied).then_some(Exemption::CopiesOff));
-            self.judge.moves.insert(job.id, (self.hosts_with_points(id), exemption));
-        } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
+            self.judge.moves.insert(task.id, (self.hosts_with_points(id), exemption));
+        } else if let (TaskKind::Takeover { to, point, .. }, true) = (&task.work, task.is_failover()) {
             let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
                 self.find(
@@ -65,13 +65,13 @@ impl World {
         }
     }
 
-    pub(super) fn check_age_at_end(&mut self, job: &Job, id: ServerId) {
+    pub(super) fn check_age_at_end(&mut self, task: &Task, id: ServerId) {
         let (server, name) = ((Side::Source, id), self.name((Side::Source, id)));
-        if job.run().is_some()
+        if task.run().is_some()
             && let Some(since) = self.judge.taken.get(&id).copied()
         {
-            let taken_at = job.result_of(Step::Snapshot).map_or(job.started_at, |done| done.at).since(START);
-            match self.could_know_of_takeover(job.at.host, since, taken_at) {
+            let taken_at = task.result_of(Step::Snapshot).map_or(task.started_at, |done| done.at).since(START);
+            match self.could_know_of_takeover(task.at.host, since, taken_at) {
                 true => {
                     self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
                 }
@@ -79,7 +79,7 @@ impl World {
             }
         }
         let after = self.hosts_with_points(id);
-        match self.judge.moves.remove(&job.id).filter(|(before, _)| after < *before) {
+        match self.judge.moves.remove(&task.id).filter(|(before, _)| after < *before) {
             Some((_, Some(exemption))) => self.exemption(Check::FewerCopies, exemption),
             Some((before, None)) => self.find(
                 Check::FewerCopies,
@@ -88,11 +88,11 @@ impl World {
             None => {}
         }
         let data = self.server(server).and_then(|server_record| self.volume(server, server_record.place.host));
-        if let (Some(data), true) = (data, job.has_own_epoch()) {
+        if let (Some(data), true) = (data, task.has_own_epoch()) {
             self.judge.newest.insert(server, data);
-            if matches!(job.work, JobKind::Rollback { .. }) {
+            if matches!(task.work, TaskKind::Rollback { .. }) {
                 self.judge.replaced.insert(id, (data, BTreeSet::new()));
-            } else if matches!(job.work, JobKind::Takeover { .. }) && !job.keeps_volume() {
+            } else if matches!(task.work, TaskKind::Takeover { .. }) && !task.keeps_volume() {
                 self.judge.replaced.remove(&id);
             }
         }
@@ -101,7 +101,7 @@ impl World {
     /// Notes what the source's servers hold. A rollback counts once it has completed.
     pub(super) fn follow_volumes(&mut self) {
         let state = self.source.state();
-        let is_settled = |id| !state.open_jobs().any(|job| job.server() == Some(id) && job.has_own_epoch());
+        let is_settled = |id| !state.open_tasks().any(|task| task.server() == Some(id) && task.has_own_epoch());
         for server_record in state.servers().filter(|server| is_settled(server.id)) {
             let server = (Side::Source, server_record.id);
             self.judge.newest.extend(self.volume(server, server_record.place.host).map(|data| (server, data)));
@@ -130,7 +130,7 @@ impl World {
                     (!all_answer, Exemption::HostAway),
                     (!self.has_pool_beside(&server.place), Exemption::PoolsBroken),
                     (tried.contains(name), Exemption::CopyFailed),
-                    (state.open_jobs().next().is_some(), Exemption::TaskOpen),
+                    (state.open_tasks().next().is_some(), Exemption::TaskOpen),
                 ];
                 let detail =
                     format!("{name} has not copied {} since its data was replaced", server.profile.name);

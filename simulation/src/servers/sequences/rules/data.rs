@@ -1,9 +1,9 @@
 //! Rule 1: the newest write exists, unless its disk is gone or a person has given it up. Data that
 //! is left behind is an alert.
 
-use log_format::event::{JobKind, RecoveryPoint, SnapshotPurpose, Step};
+use log_format::event::{TaskKind, RecoveryPoint, SnapshotPurpose, Step};
 use log_format::ids::HostId;
-use projections::decide::Job;
+use projections::decide::Task;
 
 use crate::servers::engine::{SHARED, Store};
 use crate::servers::sequences::messages::{Question, is_announced};
@@ -58,7 +58,7 @@ impl World {
         let state = self.state(side);
         self.is_deleted((side, id))
             || state.source_server(id).is_some_and(|own| own.returning.is_some())
-            || state.open_jobs().any(|job| job.server() == Some(id) && job.work == JobKind::Delete)
+            || state.open_tasks().any(|task| task.server() == Some(id) && task.work == TaskKind::Delete)
     }
 
     /// A person has confirmed a question that named this data. What another server than `owner` runs
@@ -116,9 +116,9 @@ impl World {
     }
 
     /// A person who rolls a server back has given up what it held.
-    pub(super) fn follow_data(&mut self, server: ServerKey, job: &Job) {
-        if matches!(job.work, JobKind::Rollback { .. }) && !job.is_failback() {
-            let before = self.state(server.0).point(server.1, job.point(), &job.at).cloned();
+    pub(super) fn follow_data(&mut self, server: ServerKey, task: &Task) {
+        if matches!(task.work, TaskKind::Rollback { .. }) && !task.is_failback() {
+            let before = self.state(server.0).point(server.1, task.point(), &task.at).cloned();
             before.inspect(|point| self.give_up_left_behind(server.0, point));
         }
     }
@@ -126,9 +126,9 @@ impl World {
     pub(super) fn watch_data(&mut self) {
         for side in Side::BOTH {
             // A deletion gives a volume up only if its host answers.
-            let wiping = self.state(side).open_jobs().filter(|job| job.step() == Some(Step::Wipe));
+            let wiping = self.state(side).open_tasks().filter(|task| task.step() == Some(Step::Wipe));
             for (server, host) in
-                Vec::from_iter(wiping.filter_map(|job| Some(((side, job.server()?), job.at.host))))
+                Vec::from_iter(wiping.filter_map(|task| Some(((side, task.server()?), task.at.host))))
             {
                 let data = self.volume(server, host).filter(|_| self.is_deleted(server));
                 self.judge

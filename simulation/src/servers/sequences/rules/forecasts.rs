@@ -1,6 +1,6 @@
 //! Rule 8: what `readiness` says before a host dies is what then happens, server by server.
 
-use log_format::event::JobKind;
+use log_format::event::TaskKind;
 use log_format::ids::{HostId, ServerId};
 use projections::cluster_view::ClusterView;
 use projections::decide::Survival;
@@ -22,7 +22,7 @@ impl World {
     /// Asks what a host's death would mean. `None`: the cluster cannot know yet of the last fault,
     /// or a task may still take one of the host's servers away.
     pub(in crate::servers::sequences) fn forecast(&self, host: HostId) -> Option<Forecast> {
-        let is_moving = self.source.state().open_jobs().any(|job| job.run().is_none() || job.at.host == host);
+        let is_moving = self.source.state().open_tasks().any(|task| task.run().is_none() || task.at.host == host);
         (self.source.follows(host) && self.fault_at + AFTERMATH <= self.now && !is_moving).then_some(())?;
         let views = &self.source.views;
         let answer = readiness::forecast(
@@ -59,15 +59,15 @@ impl World {
             // A drained host takes a server in a failover, and its drain then moves it on.
             let state = self.source.state();
             let failover =
-                state.jobs().find(|job| job.server() == Some(id) && job.is_failover() && job.at.host == host);
-            let target = failover.and_then(|job| Some(job.work.target()?.host));
+                state.tasks().find(|task| task.server() == Some(id) && task.is_failover() && task.at.host == host);
+            let target = failover.and_then(|task| Some(task.work.target()?.host));
             let is_moved_on = |from: &HostId| {
-                let mut later = state.jobs().filter(|job| {
-                    job.server() == Some(id) && failover.is_some_and(|first| first.started_at < job.started_at)
+                let mut later = state.tasks().filter(|task| {
+                    task.server() == Some(id) && failover.is_some_and(|first| first.started_at < task.started_at)
                 });
                 state.is_draining(*from)
-                    && later.any(|job| {
-                        job.at.host == *from && matches!(&job.work, JobKind::Move { to } if to.host == now_on)
+                    && later.any(|task| {
+                        task.at.host == *from && matches!(&task.work, TaskKind::Move { to } if to.host == now_on)
                     })
             };
             let arrived_on = target.filter(is_moved_on).unwrap_or(now_on);

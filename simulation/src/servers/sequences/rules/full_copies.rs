@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose, ServerSpec};
-use log_format::ids::{HostId, JobId, ServerId};
-use projections::decide::{Job, Server};
+use log_format::event::{Destination, TaskKind, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::ids::{HostId, TaskId, ServerId};
+use projections::decide::{Task, Server};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
@@ -22,7 +22,7 @@ pub(super) struct Targets {
     /// Where each job has last tried to copy each server.
     last: BTreeMap<(String, ServerId), PoolRef>,
     /// The full copies that have begun since their former target was away.
-    replaced: BTreeMap<JobId, PoolRef>,
+    replaced: BTreeMap<TaskId, PoolRef>,
 }
 
 impl World {
@@ -34,22 +34,22 @@ impl World {
                 self.judge.targets.away_since.entry(host).or_insert(self.now);
             }
         }
-        for job in Vec::from_iter(self.judge.targets.replaced.keys().copied()) {
-            self.check_extent(job);
+        for task in Vec::from_iter(self.judge.targets.replaced.keys().copied()) {
+            self.check_extent(task);
         }
     }
 
     /// Whether a pool would need only a server's changes, by its disk and by the log.
-    fn has_base(&self, job: &Job, id: ServerId, place: &PoolRef) -> bool {
-        let (state, ends) = (self.source.state(), [&job.at, place].map(|own| (own.host, own.pool.as_str())));
+    fn has_base(&self, task: &Task, id: ServerId, place: &PoolRef) -> bool {
+        let (state, ends) = (self.source.state(), [&task.at, place].map(|own| (own.host, own.pool.as_str())));
         let mut listed = state.points_of(id).iter().filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
             && self.source.site.have_common_snapshot(id, ends)
-            && listed.any(|point| state.point(id, point.id, &job.at).is_some())
+            && listed.any(|point| state.point(id, point.id, &task.at).is_some())
     }
 
-    pub(super) fn check_extent_at_start(&mut self, job: &Job, id: ServerId) -> Option<()> {
-        let JobKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
+    pub(super) fn check_extent_at_start(&mut self, task: &Task, id: ServerId) -> Option<()> {
+        let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
         let (state, key) = (self.source.state(), (name.clone(), id));
         let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
         state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
@@ -57,14 +57,14 @@ impl World {
         state.server(id).filter(|server| server.former_place.as_ref().is_none_or(|own| own.host != former.host))?;
         let since =
             *self.judge.targets.away_since.get(&former.host).filter(|_| state.is_away(former.host))?;
-        (self.has_base(job, id, &former) && !self.has_base(job, id, to)).then_some(())?;
+        (self.has_base(task, id, &former) && !self.has_base(task, id, to)).then_some(())?;
         if self.now < since + MOMENT {
             let (name, seconds) = (self.name((Side::Source, id)), (self.now - since).as_secs());
             let detail =
                 format!("{name} is sent whole, since h{} has been away for {seconds} s", former.host);
             self.find(Check::NeedlessFullCopy, detail);
         }
-        self.judge.targets.replaced.insert(job.id, former);
+        self.judge.targets.replaced.insert(task.id, former);
         Some(())
     }
 
@@ -83,15 +83,15 @@ impl World {
     }
 
     /// A full copy must give way once the former target is back.
-    fn check_extent(&mut self, job: JobId) -> Option<()> {
-        let Some(job) = self.source.state().job(job).filter(|own| own.end.is_none()) else {
-            return self.judge.targets.replaced.remove(&job).map(drop);
+    fn check_extent(&mut self, task: TaskId) -> Option<()> {
+        let Some(task) = self.source.state().task(task).filter(|own| own.end.is_none()) else {
+            return self.judge.targets.replaced.remove(&task).map(drop);
         };
-        let (id, former) = (job.server()?, self.judge.targets.replaced.get(&job.id)?);
+        let (id, former) = (task.server()?, self.judge.targets.replaced.get(&task.id)?);
         let own = self.source.machines.get(&former.host).filter(|own| own.faults.is_empty())?;
         own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
-        (!self.is_asked_for(id, former.host, job.work.target()?.host)).then_some(())?;
-        let ends = [&job.at, former].map(|own| (own.host, own.pool.as_str()));
+        (!self.is_asked_for(id, former.host, task.work.target()?.host)).then_some(())?;
+        let ends = [&task.at, former].map(|own| (own.host, own.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {
             let name = self.name((Side::Source, id));
             let detail = format!("{name} is sent whole, although h{} is back", former.host);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::event::HostFault;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Job, Server};
+use projections::decide::{Task, Server};
 
 use super::{Guest, DesiredPower};
 use crate::servers::engine::HOST_WAIT;
@@ -130,9 +130,9 @@ impl World {
         for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_off).copied()) {
             let state = self.source.state();
             let is_asked_for =
-                |job: &Job| job.server() == Some(id) && job.controls_start_and_stop() && !state.gives_way(job);
+                |task: &Task| task.server() == Some(id) && task.controls_start_and_stop() && !state.gives_way(task);
             let exemptions = [
-                (state.open_jobs().any(is_asked_for), Exemption::TaskOpen),
+                (state.open_tasks().any(is_asked_for), Exemption::TaskOpen),
                 (!self.must_be_fenced(host, id), Exemption::MajorityLease),
                 (was_split, Exemption::SplitSwitch),
             ];
@@ -186,15 +186,15 @@ impl World {
     }
 
     /// A server that serves its phones stays, even if no agent and no answer to its standby says so.
-    pub(super) fn check_failover_from_frozen_agent(&mut self, job: &Job, id: ServerId) {
-        let (site, from) = (&self.source.site, job.at.host);
+    pub(super) fn check_failover_from_frozen_agent(&mut self, task: &Task, id: ServerId) {
+        let (site, from) = (&self.source.site, task.at.host);
         let serves = site.phones.frozen.get(&from) == Some(&Freeze::Agent)
             && site.phones.reaches_router(from, self.now)
             && site
                 .engines
                 .get(&from)
                 .is_some_and(|own| own.gates.contains_key(&id) && own.is_plugged_in(id, self.now));
-        if serves && job.is_failover() && self.source.state().is_armed(id) {
+        if serves && task.is_failover() && self.source.state().is_armed(id) {
             let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
             let detail =
                 format!("{} fails over from h{from}, where it serves", self.name((Side::Source, id)));
@@ -203,11 +203,11 @@ impl World {
     }
 
     /// A failover has given a server older data on another host.
-    pub(super) fn check_failover(&mut self, job: &Job, id: ServerId) {
-        let Some(to) = job.work.target().filter(|_| self.judge.plain.is_judged && job.is_failover()) else {
+    pub(super) fn check_failover(&mut self, task: &Task, id: ServerId) {
+        let Some(to) = task.work.target().filter(|_| self.judge.plain.is_judged && task.is_failover()) else {
             return;
         };
-        let (from, name) = (job.at.host, self.name((Side::Source, id)));
+        let (from, name) = (task.at.host, self.name((Side::Source, id)));
         if self.judge.plain.unfiltered_at.get(&to.host).is_some_and(|at| *at + AFTERMATH < self.now) {
             let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
             let exemptions = [(!self.source.members().iter().any(is_open), Exemption::HostAway)];
@@ -245,7 +245,7 @@ impl World {
                     && !state.is_leased(known)
                     && !is_sent
             });
-            let is_busy = state.open_jobs().any(|job| job.server() == Some(server.id));
+            let is_busy = state.open_tasks().any(|task| task.server() == Some(server.id));
             has_waited
                 && is_sole
                 && !is_busy

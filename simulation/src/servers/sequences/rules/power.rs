@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use log_format::event::{JobKind, Step};
+use log_format::event::{TaskKind, Step};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Job, Server};
+use projections::decide::{Task, Server};
 
 use super::Guest;
 use crate::servers::sequences::cluster::Power;
@@ -38,7 +38,7 @@ impl World {
         let at_source = (Side::Source, other_id(id));
         // A person at the site may overrule the source, and cannot stop a failback.
         let is_returning =
-            self.source.state().open_jobs().any(|job| job.is_failback() && job.server() == Some(at_source.1));
+            self.source.state().open_tasks().any(|task| task.is_failback() && task.server() == Some(at_source.1));
         let is_overruled = desired_power != DesiredPower::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
         let is_open = side == Side::Site && (is_returning || is_overruled);
         if side == Side::Site && is_overruled {
@@ -129,9 +129,9 @@ impl World {
         let state = self.source.state();
         let of_points =
             state.points().filter(|point| point.profile.customer == customer).map(|point| point.server);
-        let of_jobs =
-            state.jobs().filter_map(|job| job.subject.as_ref()).filter(|own| own.customer == customer);
-        let former = of_points.chain(of_jobs.map(|own| own.id)).filter(|id| state.server(*id).is_none());
+        let of_tasks =
+            state.tasks().filter_map(|task| task.subject.as_ref()).filter(|own| own.customer == customer);
+        let former = of_points.chain(of_tasks.map(|own| own.id)).filter(|id| state.server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
             self.judge.given_up.insert((Side::Source, id));
             self.give_up_with_server((Side::Source, id), true);
@@ -174,9 +174,9 @@ impl World {
         }
     }
 
-    pub(super) fn follow_power(&mut self, side: Side, job: &Job, id: ServerId) {
+    pub(super) fn follow_power(&mut self, side: Side, task: &Task, id: ServerId) {
         if side == Side::Site
-            && matches!(job.work, JobKind::Restore { of, .. } if of == id)
+            && matches!(task.work, TaskKind::Restore { of, .. } if of == id)
             && self.is_paired()
         {
             self.judge.taken.insert(other_id(id), self.now);
@@ -186,14 +186,14 @@ impl World {
                 .iter_mut()
                 .filter(|((side, _, own), _)| (*side, *own) == (Side::Source, other_id(id)));
             twins.for_each(|(_, exemption)| *exemption = Some(Exemption::SiteUnheard));
-        } else if job.is_failback() {
+        } else if task.is_failback() {
             self.judge.taken.remove(&id);
             let desired_power = self.desired_power_of((Side::Site, other_id(id)));
             self.desired_power((side, id), desired_power);
             self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
-        } else if job.work == JobKind::Delete && job.result_of(Step::Stop).is_none() {
+        } else if task.work == TaskKind::Delete && task.result_of(Step::Stop).is_none() {
             // Command and alert ask for that, since the server may still run there.
-            self.set_power_if_cut(side, job.at.host);
+            self.set_power_if_cut(side, task.at.host);
         }
     }
 
@@ -278,7 +278,7 @@ impl World {
         let taken_at = self.judge.taken.get(&id).copied().filter(|_| side == Side::Source);
         let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
-        let is_moved = self.state(side).open_jobs().any(|job| job.server() == Some(id) && job.is_live());
+        let is_moved = self.state(side).open_tasks().any(|task| task.server() == Some(id) && task.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
             let exemptions = [(is_unheard, Exemption::SiteUnheard), (is_moved, Exemption::LiveMove)];
@@ -376,6 +376,6 @@ impl World {
     pub(super) fn is_busy(&self, (side, id): ServerKey) -> bool {
         let is_returning = side == Side::Site
             && self.site.state().source_server(id).is_some_and(|own| own.returning.is_some());
-        is_returning || self.state(side).open_jobs().any(|job| job.server() == Some(id))
+        is_returning || self.state(side).open_tasks().any(|task| task.server() == Some(id))
     }
 }

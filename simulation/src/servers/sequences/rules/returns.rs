@@ -1,9 +1,9 @@
 //! What comes back is whole: an undeleted server has its last write, a forward lies at an address
 //! of its host, and a failover that the cluster has promised succeeds.
 
-use log_format::event::{JobKind, JobOutcome, Step};
+use log_format::event::{TaskKind, TaskOutcome, Step};
 use log_format::ids::ServerId;
-use projections::decide::Job;
+use projections::decide::Task;
 
 use super::DesiredPower;
 use crate::servers::sequences::link::other_id;
@@ -29,19 +29,19 @@ impl World {
     }
 
     /// The end of a job at the source.
-    pub(super) fn check_return(&mut self, job: &Job, id: ServerId, outcome: &JobOutcome) {
+    pub(super) fn check_return(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
         let server = (Side::Source, id);
-        if job.work == JobKind::Delete && job.result_of(Step::Snapshot).is_none() {
+        if task.work == TaskKind::Delete && task.result_of(Step::Snapshot).is_none() {
             self.judge.at_deletion.remove(&id);
         }
-        if job.is_failover() && matches!(outcome, JobOutcome::Failed(_)) {
-            self.check_promise(job, id);
+        if task.is_failover() && matches!(outcome, TaskOutcome::Failed(_)) {
+            self.check_promise(task, id);
         }
-        let JobKind::Restore { of, point } = job.work else { return };
-        if of == id && *outcome != JobOutcome::Completed {
+        let TaskKind::Restore { of, point } = task.work else { return };
+        if of == id && *outcome != TaskOutcome::Completed {
             self.note_deletion(server);
         } else if of == id {
-            let (held, had) = (self.volume(server, job.at.host), self.judge.at_deletion.remove(&id));
+            let (held, had) = (self.volume(server, task.at.host), self.judge.at_deletion.remove(&id));
             if held.zip(had).is_some_and(|(held, had)| had != 0 && !self.judge.writes.has(held, had)) {
                 self.find(
                     Check::WriteLost,
@@ -52,11 +52,11 @@ impl World {
     }
 
     /// Only a fault that the cluster could not know of when it began a failover may make it fail.
-    fn check_promise(&mut self, job: &Job, id: ServerId) {
+    fn check_promise(&mut self, task: &Task, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
-        let is_promised = 3 <= self.source.members().len() || self.source.follows(job.at.host);
-        let Some(to) = job.work.target().filter(|_| is_promised) else { return };
-        let lasted = self.source.clock().since(job.started_at);
+        let is_promised = 3 <= self.source.members().len() || self.source.follows(task.at.host);
+        let Some(to) = task.work.target().filter(|_| is_promised) else { return };
+        let lasted = self.source.clock().since(task.started_at);
         let is_troubled = |at: &_| self.now < *at + lasted + AFTERMATH;
         let has_fault = !self.source.is(to.host, |own| own.faults.is_empty())
             || !self.source.site.phones.path_faults.is_empty()

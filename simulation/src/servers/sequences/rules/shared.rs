@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Alert, HostFault, JobKind, JobOutcome, LeftoverKind, PoolRef};
+use log_format::event::{Alert, HostFault, TaskKind, TaskOutcome, LeftoverKind, PoolRef};
 use log_format::ids::{HostId, ServerId};
 use projections::alerts::{AlertKind, findings};
 use projections::cluster_view::ClusterView;
-use projections::decide::Job;
+use projections::decide::Task;
 
 use crate::servers::engine::SHARED;
 use crate::servers::sequences::servers::describe;
@@ -36,13 +36,13 @@ impl World {
     }
 
     /// A person who names a point asks for its data. A rollback that fails may have brought it too.
-    pub(super) fn note_chosen_point(&mut self, job: &Job, id: ServerId, outcome: &JobOutcome) {
-        let is_taken_over = job.changes_host() && job.source_point().is_some() && !job.is_failover();
-        if matches!(job.work, JobKind::Rollback { .. })
-            || (is_taken_over && *outcome == JobOutcome::Completed)
+    pub(super) fn note_chosen_point(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
+        let is_taken_over = task.changes_host() && task.source_point().is_some() && !task.is_failover();
+        if matches!(task.work, TaskKind::Rollback { .. })
+            || (is_taken_over && *outcome == TaskOutcome::Completed)
         {
             let was_in_ceph = self.judge.in_ceph.remove(&id).is_some();
-            if was_in_ceph && *outcome != JobOutcome::Completed {
+            if was_in_ceph && *outcome != TaskOutcome::Completed {
                 self.exemption(Check::WriteMissed, Exemption::RollbackFailed);
             }
         }
@@ -67,12 +67,12 @@ impl World {
         }
     }
 
-    pub(super) fn check_cause_of_failover(&mut self, job: &Job, id: ServerId) {
-        let is_well = self.judge.troubled_at.get(&job.at.host).is_none_or(|at| *at + AFTERMATH < self.now);
-        if job.is_failover() && job.at.pool == SHARED && is_well {
+    pub(super) fn check_cause_of_failover(&mut self, task: &Task, id: ServerId) {
+        let is_well = self.judge.troubled_at.get(&task.at.host).is_none_or(|at| *at + AFTERMATH < self.now);
+        if task.is_failover() && task.at.pool == SHARED && is_well {
             self.find(
                 Check::MovedByCeph,
-                format!("{} fails over from h{}, which works", self.name((Side::Source, id)), job.at.host),
+                format!("{} fails over from h{}, which works", self.name((Side::Source, id)), task.at.host),
             );
         }
     }
@@ -82,7 +82,7 @@ impl World {
         let exemptions = [
             (!self.source.has_leader(), Exemption::NoLeader),
             (!ceph.stalled.is_empty(), Exemption::CephStalled),
-            (state.open_jobs().next().is_some(), Exemption::TaskOpen),
+            (state.open_tasks().next().is_some(), Exemption::TaskOpen),
         ];
         let lost = state
             .points_in_pools()

@@ -1,8 +1,8 @@
 //! Rule 9 for updates: a bad one reaches one server, and that server does not keep it. A good
 //! one stays.
 
-use log_format::event::{JobKind, BatchItemState};
-use log_format::ids::{HostId, JobId};
+use log_format::event::{TaskKind, BatchItemState};
+use log_format::ids::{HostId, TaskId};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
@@ -10,24 +10,24 @@ use crate::servers::test_calls::works_before;
 
 impl World {
     pub(super) fn watch_updates(&mut self) {
-        for (job, host) in self.source.site.commands.clone() {
-            if self.judge.updates.contains_key(&job) {
-                self.judge_update(job);
-                self.judge_test_call(job);
-                self.judge_harmless_failure(job);
+        for (task, host) in self.source.site.commands.clone() {
+            if self.judge.updates.contains_key(&task) {
+                self.judge_update(task);
+                self.judge_test_call(task);
+                self.judge_harmless_failure(task);
             } else {
-                self.note_command(job, host);
+                self.note_command(task, host);
             }
         }
     }
 
     /// The server has just written, unless it is off the network.
-    fn note_command(&mut self, id: JobId, host: HostId) -> Option<()> {
+    fn note_command(&mut self, id: TaskId, host: HostId) -> Option<()> {
         self.judge.updates.insert(id, None);
         let state = self.source.state();
-        let (job, engine) = (state.job(id)?, self.source.site.engines.get(&host)?);
-        let (server, program) = (job.server()?, state.update_of(job)?.program.clone());
-        let JobKind::Update { batch, .. } = job.work else { return None };
+        let (task, engine) = (state.task(id)?, self.source.site.engines.get(&host)?);
+        let (server, program) = (task.server()?, state.update_of(task)?.program.clone());
+        let TaskKind::Update { batch, .. } = task.work else { return None };
         let begun = state
             .batch(batch)?
             .updated_by
@@ -42,30 +42,30 @@ impl World {
             .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
     }
 
-    fn judge_test_call(&mut self, id: JobId) -> Option<()> {
-        let job = self.source.state().job(id).filter(|_| !works_before(id))?;
-        job.cause.as_ref().filter(|cause| cause.detail.contains("test call"))?;
-        let name = &job.subject.as_ref()?.name;
+    fn judge_test_call(&mut self, id: TaskId) -> Option<()> {
+        let task = self.source.state().task(id).filter(|_| !works_before(id))?;
+        task.cause.as_ref().filter(|cause| cause.detail.contains("test call"))?;
+        let name = &task.subject.as_ref()?.name;
         let detail = format!("{name} is rolled back for a test call that failed before its update too");
         self.find(Check::NeedlessRollback, detail);
         Some(())
     }
 
-    fn judge_harmless_failure(&mut self, id: JobId) -> Option<()> {
+    fn judge_harmless_failure(&mut self, id: TaskId) -> Option<()> {
         let state = self.source.state();
-        let job = state.job(id).filter(|job| job.has_done_no_harm())?;
-        let JobKind::Update { batch, .. } = job.work else { return None };
-        let rollback = state.batch(batch)?.items.get(&job.server()?)?.job.filter(|later| *later != id)?;
-        let name = &state.job(rollback)?.subject.as_ref()?.name;
+        let task = state.task(id).filter(|task| task.has_done_no_harm())?;
+        let TaskKind::Update { batch, .. } = task.work else { return None };
+        let rollback = state.batch(batch)?.items.get(&task.server()?)?.task.filter(|later| *later != id)?;
+        let name = &state.task(rollback)?.subject.as_ref()?.name;
         let detail = format!("{name} is rolled back, although its command has changed nothing and it serves");
         self.find(Check::NeedlessRollback, detail);
         Some(())
     }
 
-    fn judge_update(&mut self, id: JobId) -> Option<()> {
+    fn judge_update(&mut self, id: TaskId) -> Option<()> {
         let (state, write) = (self.source.state(), (*self.judge.updates.get(&id)?)?);
-        let job = state.job(id).filter(|job| !job.has_done_no_harm())?;
-        let (JobKind::Update { batch, .. }, Some(server)) = (&job.work, job.server().and_then(|id| state.server(id)))
+        let task = state.task(id).filter(|task| !task.has_done_no_harm())?;
+        let (TaskKind::Update { batch, .. }, Some(server)) = (&task.work, task.server().and_then(|id| state.server(id)))
         else {
             return None;
         };

@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
-use log_format::ids::{JobId, PairingId, RecoveryPointId, ServerId};
+use log_format::ids::{TaskId, PairingId, RecoveryPointId, ServerId};
 use projections::decide::{
     FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text, site_feed_name,
 };
@@ -407,7 +407,7 @@ async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Resu
 /// A transfer into this pool or out of it, as this host's engine service knows it.
 fn transfer_of(fence: Fence, point: RecoveryPointId, permit: &PoolRef) -> TransferRequest {
     TransferRequest {
-        job: JobId::new(point.get()),
+        task: TaskId::new(point.get()),
         fence,
         point,
         from_pool: permit.pool.clone(),

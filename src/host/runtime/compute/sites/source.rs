@@ -130,8 +130,8 @@ impl EngineHost {
         };
         self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
-        let report = |progress| _ = self.progress().insert(transfer.job, progress);
-        let sent = streams::ship(&self.client_for(transfer.job), connect, transfer, report).await;
+        let report = |progress| _ = self.progress().insert(transfer.task, progress);
+        let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report).await;
         sent.map_err(|problem| target.named("the target", problem))
     }
 

@@ -90,7 +90,7 @@ impl HandoverTask {
             let arrived = copies.poll(compute, this);
             let others = Vec::from_iter(others);
             let files = copies.due(compute, this, &others, now);
-            let is_moving = !arrived.is_empty() || compute.open_jobs().any(|job| job.changes_host());
+            let is_moving = !arrived.is_empty() || compute.open_tasks().any(|task| task.changes_host());
             (arrived, phone_states.due(compute, this, &others, now), files, is_moving)
         };
         let mut outcomes = Vec::new();

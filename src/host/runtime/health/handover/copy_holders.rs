@@ -21,10 +21,10 @@ pub(super) fn source(compute: &Compute, this: HostId, server: &Server) -> Option
 
 /// How often this host asks about another's server; `None`: that server cannot come here.
 pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Option<Duration> {
-    let mut moves = compute.open_jobs().filter(|job| job.server() == Some(server.id) && job.changes_host());
+    let mut moves = compute.open_tasks().filter(|task| task.server() == Some(server.id) && task.changes_host());
     if server.place.host == this {
         None
-    } else if moves.any(|job| job.work.target().is_some_and(|to| to.host == this)) {
+    } else if moves.any(|task| task.work.target().is_some_and(|to| to.host == this)) {
         Some(ASK_INTERVAL_DURING_MOVE)
     } else {
         compute.recoveries(server).any(|own| own.host == this).then_some(ASK_INTERVAL)

@@ -203,7 +203,7 @@ fn timeout(compute: &Compute, this: HostId, id: ServerId) -> Duration {
     match source(compute, this, server) {
         None if server.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
         None => Duration::ZERO,
-        Some(_) if arrival.is_some_and(|job| job.has_switched()) => ANSWER_OF_A_BUSY_HOST_TAKES,
+        Some(_) if arrival.is_some_and(|task| task.has_switched()) => ANSWER_OF_A_BUSY_HOST_TAKES,
         Some(_) => LAST_ANSWER_TAKES,
     }
 }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature, JobKind,
+    CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature, TaskKind,
     KeysExposed, RecoveryPoint, Subject,
 };
 use log_format::ids::ServerId;
@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Certificates, Owner};
-use crate::decide::compute::state::{Compute, Job};
+use crate::decide::compute::state::{Compute, Task};
 
 /// The least time between two replacements that copies cause. Let's Encrypt issues five
 /// certificates a week for the same names, and a machine may be exported every night.
@@ -142,9 +142,9 @@ impl Compute {
     }
 
     /// Whether a job restores a container for another customer than the one whose copy it reads.
-    pub(crate) fn restores_for_new_owner(&self, job: &Job) -> bool {
-        let JobKind::Restore { of, point } = job.work else { return false };
-        let Some(server) = job.server().and_then(|id| self.server(id)) else { return false };
+    pub(crate) fn restores_for_new_owner(&self, task: &Task) -> bool {
+        let TaskKind::Restore { of, point } = task.work else { return false };
+        let Some(server) = task.server().and_then(|id| self.server(id)) else { return false };
         let is_of_another =
             |copy: &RecoveryPoint| copy.id == point && copy.profile.customer != server.profile.customer;
         // A site runs a source's server for the same people.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, BatchAction, BatchAdvanced, BatchCancelled, BatchWork, CommandRun, Event, Feature, GuestAccess,
-    JobDeadlineSet, JobKind, JobOutcome, JobPlanned, Output, RecoveryPoint, Privilege, Problem, ProblemCode,
+    TaskDeadlineSet, TaskKind, TaskOutcome, TaskPlanned, Output, RecoveryPoint, Privilege, Problem, ProblemCode,
     SnapshotPurpose, Step, BatchItem, BatchItemState, UpdateCommand, UpdateDefined,
 };
 use log_format::ids::{SecretId, ServerId};
@@ -22,7 +22,7 @@ use crate::decide::compute::copies::snapshots::MAX_SNAPSHOTS;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::guests::check_access;
 use crate::decide::compute::state::batches::Batch;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server, ServerPhase};
 use crate::decide::compute::values::check_range;
 use crate::decide::{Caller, Command, Refused, Rights};
@@ -41,7 +41,7 @@ const SNAPSHOT_LASTS: Duration = Duration::from_secs(7 * 86_400);
 /// ceased to serve.
 const ROLLBACK_WAIT_SECONDS: (u32, u32) = (30 * 60, 60);
 
-impl Job {
+impl Task {
     /// How the command of an update has ended.
     pub fn command_run(&self) -> Option<&CommandRun> {
         let (Output::Ran(run) | Output::Unchanged(run)) = self.output_of(Step::RunCommand)? else {
@@ -82,20 +82,20 @@ impl Compute {
     }
 
     /// The command that a job runs.
-    pub fn update_of(&self, job: &Job) -> Option<&UpdateCommand> {
-        let JobKind::Update { batch, .. } = job.work else { return None };
+    pub fn update_of(&self, task: &Task) -> Option<&UpdateCommand> {
+        let TaskKind::Update { batch, .. } = task.work else { return None };
         self.batch(batch)?.update.as_ref()
     }
 
     /// The job that has updated a server in a batch, or has tried to.
-    pub fn update_in(&self, batch: &Batch, server: ServerId) -> Option<&Job> {
-        self.job(*batch.updated_by.get(&server)?)
+    pub fn update_in(&self, batch: &Batch, server: ServerId) -> Option<&Task> {
+        self.task(*batch.updated_by.get(&server)?)
     }
 
     /// The snapshot that an update has taken, while it is kept.
-    pub fn snapshot_before(&self, job: &Job) -> Option<&RecoveryPoint> {
+    pub fn snapshot_before(&self, task: &Task) -> Option<&RecoveryPoint> {
         let is_labelled = |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Labelled(_));
-        self.points_of(job.server()?).iter().filter(is_labelled).find(|point| point.id == job.point())
+        self.points_of(task.server()?).iter().filter(is_labelled).find(|point| point.id == task.point())
     }
 
     /// Whether a server may be half updated. No copy is made of it then, so that a failover starts
@@ -106,13 +106,13 @@ impl Compute {
         };
         self.open_batches()
             .filter(has_item)
-            .any(|batch| self.update_in(batch, id).is_some_and(Job::may_have_updated))
+            .any(|batch| self.update_in(batch, id).is_some_and(Task::may_have_updated))
     }
 
-    pub(super) fn awaits_stopped_server(&self, job: &Job) -> bool {
-        job.step() == Some(Step::AwaitService)
-            && !job.has_switched()
-            && job.server().and_then(|id| self.server(id)).is_some_and(|server| !server.is_on)
+    pub(super) fn awaits_stopped_server(&self, task: &Task) -> bool {
+        task.step() == Some(Step::AwaitService)
+            && !task.has_switched()
+            && task.server().and_then(|id| self.server(id)).is_some_and(|server| !server.is_on)
     }
 
     /// When the cluster removes a snapshot by itself.
@@ -133,34 +133,34 @@ impl Compute {
     /// The keys of the commands that may still run, and of the outputs that are still shown.
     pub(in crate::decide::compute) fn keys_of_updates(&self) -> impl Iterator<Item = SecretId> {
         let commands = self.open_batches().filter_map(|batch| Some(batch.update.as_ref()?.words.key));
-        let jobs = self.batches().flat_map(|batch| batch.updated_by.values()).filter_map(|id| self.job(*id));
-        let shown = jobs.filter(|job| self.snapshot_before(job).is_some());
-        commands.chain(shown.filter_map(|job| Some(job.command_run()?.output.as_ref()?.key)))
+        let tasks = self.batches().flat_map(|batch| batch.updated_by.values()).filter_map(|id| self.task(*id));
+        let shown = tasks.filter(|task| self.snapshot_before(task).is_some());
+        commands.chain(shown.filter_map(|task| Some(task.command_run()?.output.as_ref()?.key)))
     }
 }
 
 /// Whether an ended update leaves its server in a state that no check has passed. A person who
 /// cancels the wait after a command keeps the server as it is.
-fn needs_rollback(job: &Job, server: &Server) -> bool {
-    job.may_have_updated()
-        && match job.end.as_ref().map(|(_, ending)| ending) {
-            None | Some(JobOutcome::Completed) => false,
-            Some(JobOutcome::Failed(_)) => !job.has_done_no_harm(),
-            Some(JobOutcome::Cancelled(by)) => {
-                (job.command_run().is_none() && job.cause.is_none())
+fn needs_rollback(task: &Task, server: &Server) -> bool {
+    task.may_have_updated()
+        && match task.end.as_ref().map(|(_, ending)| ending) {
+            None | Some(TaskOutcome::Completed) => false,
+            Some(TaskOutcome::Failed(_)) => !task.has_done_no_harm(),
+            Some(TaskOutcome::Cancelled(by)) => {
+                (task.command_run().is_none() && task.cause.is_none())
                     || (*by == Actor::System && server.is_on)
-                    || server.place != job.at
+                    || server.place != task.at
             }
         }
 }
 
 /// The failure of a turn: that of its update, and what has become of the server.
-fn failed(job: &Job, follow_up: &str) -> BatchItemState {
-    let own = job
+fn failed(task: &Task, follow_up: &str) -> BatchItemState {
+    let own = task
         .end
         .as_ref()
-        .and_then(|(_, end)| if let JobOutcome::Failed(own) = end { Some(own) } else { None });
-    BatchItemState::Failed(match own.or(job.cause.as_ref()) {
+        .and_then(|(_, end)| if let TaskOutcome::Failed(own) = end { Some(own) } else { None });
+    BatchItemState::Failed(match own.or(task.cause.as_ref()) {
         Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {follow_up}")),
         None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {follow_up}")),
     })
@@ -202,7 +202,7 @@ impl Rules<'_> {
         let server = self.server(id, Privilege::ServerEdit)?;
         let Some(command) = &batch.update else { return Ok(Vec::new()) };
         let mut events = self.enter(id, access_of(command))?;
-        self.refuse_if_busy(server, |job| job.run().is_none())?;
+        self.refuse_if_busy(server, |task| task.run().is_none())?;
         let is_off = self.compute.state_of(server) != ServerPhase::Running;
         if is_off || self.compute.is_in_update(id) {
             let why = if is_off { "does not run" } else { "is in another update" };
@@ -215,30 +215,30 @@ impl Rules<'_> {
         self.require_room_for_snapshot(server, MAX_SNAPSHOTS)?;
         self.require_quota_for_snapshot(server)?;
         let label = self.label_for_replaced_data(server, "before-update-")?;
-        let work = JobKind::Update { batch: batch.order.batch, label };
+        let work = TaskKind::Update { batch: batch.order.batch, label };
         events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
         let seconds = batch.order.work.idle_seconds.unwrap_or(0);
-        events.push(JobDeadlineSet { job: self.new_job_id(), seconds }.into());
+        events.push(TaskDeadlineSet { task: self.new_task_id(), seconds }.into());
         Ok(events)
     }
 
     /// Why an update ends after a wait. It cuts no call, so a deadline leaves its server out.
-    pub(super) fn reason_to_end_update(&self, job: &Job, step: Step) -> Option<Problem> {
-        let server = job
+    pub(super) fn reason_to_end_update(&self, task: &Task, step: Step) -> Option<Problem> {
+        let server = task
             .server()
-            .filter(|_| matches!(job.work, JobKind::Update { .. }))
+            .filter(|_| matches!(task.work, TaskKind::Update { .. }))
             .and_then(|id| self.compute.server(id))?;
         if step == Step::AwaitRollback {
-            return job.cause.clone();
+            return task.cause.clone();
         }
-        if job.has_done_no_harm() {
-            let failure = failure_of(job.command_run()?)?;
+        if task.has_done_no_harm() {
+            let failure = failure_of(task.command_run()?)?;
             let name = &server.profile.name;
             let detail = format!("{failure}; it has changed nothing, so {name} runs on as it was");
             return Some(Problem::new(ProblemCode::EngineFailed, detail));
         }
         let output =
-            job.output_of(step).filter(|_| matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain))?;
+            task.output_of(step).filter(|_| matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain))?;
         let is_off = self.compute.state_of(server) != ServerPhase::Running;
         let why = if *output == Output::Overdue {
             "had calls until the deadline"
@@ -248,30 +248,30 @@ impl Rules<'_> {
         Some(Problem::new(ProblemCode::Invalid, format!("{} {why}, and was left as it is", server.profile.name)))
     }
 
-    pub(super) fn after_failed_command(&self, job: &Job, step: Step) -> Option<Vec<Event>> {
-        if step != Step::RunCommand || job.has_changed_nothing() {
+    pub(super) fn after_failed_command(&self, task: &Task, step: Step) -> Option<Vec<Event>> {
+        if step != Step::RunCommand || task.has_changed_nothing() {
             return None;
         }
-        let detail = failure_of(job.command_run()?)?;
-        Some(self.give_update_up(job, Problem::new(ProblemCode::EngineFailed, detail)))
+        let detail = failure_of(task.command_run()?)?;
+        Some(self.give_update_up(task, Problem::new(ProblemCode::EngineFailed, detail)))
     }
 
-    pub(super) fn cancel_command(&self, job: &Job) -> Vec<Event> {
+    pub(super) fn cancel_command(&self, task: &Task) -> Vec<Event> {
         self.give_update_up(
-            job,
+            task,
             Problem::new(ProblemCode::EngineFailed, "a person has cancelled the command"),
         )
     }
 
     /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.
-    pub(in crate::decide::compute) fn give_update_up(&self, job: &Job, cause: Problem) -> Vec<Event> {
-        let has_succeeded = job.command_run().is_some_and(|run| run.exit_code == Some(0));
-        let has_failed_check = has_succeeded || job.has_changed_nothing();
+    pub(in crate::decide::compute) fn give_update_up(&self, task: &Task, cause: Problem) -> Vec<Event> {
+        let has_succeeded = task.command_run().is_some_and(|run| run.exit_code == Some(0));
+        let has_failed_check = has_succeeded || task.has_changed_nothing();
         let seconds = if has_failed_check { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };
-        let steps = job.done.iter().map(|done| done.step).chain([Step::AwaitRollback]).collect();
+        let steps = task.done.iter().map(|done| done.step).chain([Step::AwaitRollback]).collect();
         vec![
-            JobPlanned { job: job.id, steps, cause: Some(cause) }.into(),
-            JobDeadlineSet { job: job.id, seconds }.into(),
+            TaskPlanned { task: task.id, steps, cause: Some(cause) }.into(),
+            TaskDeadlineSet { task: task.id, seconds }.into(),
         ]
     }
 
@@ -279,12 +279,12 @@ impl Rules<'_> {
     pub(super) fn advance_update(&self, batch: &Batch) -> Option<Vec<Event>> {
         batch.update.as_ref()?;
         let (id, by) = (batch.order.batch, &batch.order.by);
-        let has_failed = |job: &Job| {
-            let is_given_up = job.end.as_ref().is_some_and(|(_, end)| *end != JobOutcome::Completed);
-            job.may_have_updated() && (job.cause.is_some() || is_given_up || job.has_changed_nothing())
+        let has_failed = |task: &Task| {
+            let is_given_up = task.end.as_ref().is_some_and(|(_, end)| *end != TaskOutcome::Completed);
+            task.may_have_updated() && (task.cause.is_some() || is_given_up || task.has_changed_nothing())
         };
-        let mut jobs = batch.running().filter_map(|item| self.compute.update_in(batch, item.server));
-        if !batch.is_cancelled && jobs.any(has_failed) {
+        let mut tasks = batch.running().filter_map(|item| self.compute.update_in(batch, item.server));
+        if !batch.is_cancelled && tasks.any(has_failed) {
             return Some(vec![BatchCancelled { batch: id }.into()]);
         }
         // A rollback is owed to the server, whatever has become of the author's rights.
@@ -293,7 +293,7 @@ impl Rules<'_> {
         batch.running().find_map(|item| {
             let (mut events, item) = match rules.follow_up_of(batch, item)? {
                 UpdateFollowUp::End(state) => (Vec::new(), BatchItem { state, ..*item }),
-                UpdateFollowUp::Rollback(events) => (events, BatchItem { job: Some(self.new_job_id()), ..item.clone() }),
+                UpdateFollowUp::Rollback(events) => (events, BatchItem { task: Some(self.new_task_id()), ..item.clone() }),
             };
             events.push(BatchAdvanced { batch: id, items: vec![item], by: by.clone() }.into());
             Some(events)
@@ -302,39 +302,39 @@ impl Rules<'_> {
 
     /// `None` while the turn has to wait.
     fn follow_up_of(&self, batch: &Batch, item: &BatchItem) -> Option<UpdateFollowUp> {
-        let Some((job, server)) = self.compute.update_in(batch, item.server).zip(self.compute.server(item.server)) else {
+        let Some((task, server)) = self.compute.update_in(batch, item.server).zip(self.compute.server(item.server)) else {
             return Some(UpdateFollowUp::End(BatchItemState::Cancelled));
         };
-        let (name, state) = (&server.profile.name, end_of(job)?);
-        if let Some(rollback) = item.job.filter(|id| *id != job.id).and_then(|id| self.compute.job(id)) {
-            return self.end_of_rollback(rollback, server).map(|follow_up| UpdateFollowUp::End(failed(job, &follow_up)));
+        let (name, state) = (&server.profile.name, end_of(task)?);
+        if let Some(rollback) = item.task.filter(|id| *id != task.id).and_then(|id| self.compute.task(id)) {
+            return self.end_of_rollback(rollback, server).map(|follow_up| UpdateFollowUp::End(failed(task, &follow_up)));
         }
-        let is_needed = needs_rollback(job, server);
+        let is_needed = needs_rollback(task, server);
         #[cfg(bug = "failed_update_stays")]
         let is_needed = is_needed && !log_format::planted::is_on("failed_update_stays");
         if !is_needed {
             return Some(UpdateFollowUp::End(state));
         }
         // A takeover may be on its way, or the host may come back.
-        self.refuse_if_busy(server, |job| job.run().is_none()).ok()?;
+        self.refuse_if_busy(server, |task| task.run().is_none()).ok()?;
         self.require_active_host(server.place.host).ok()?;
-        let follow_up = match self.compute.snapshot_before(job) {
+        let follow_up = match self.compute.snapshot_before(task) {
             Some(point) if point.place == server.place || self.compute.is_shared(&server.place) => {
                 match self.roll_back(point.id) {
                     Ok(events) => return Some(UpdateFollowUp::Rollback(events)),
                     Err(why) => format!("{name} could not be rolled back: {why}"),
                 }
             }
-            _ if server.place != job.at => {
+            _ if server.place != task.at => {
                 format!("{name} has been taken over, with a copy from before the update")
             }
             Some(_) | None => format!("{name} could not be rolled back, since its snapshot is gone"),
         };
-        Some(UpdateFollowUp::End(failed(job, &follow_up)))
+        Some(UpdateFollowUp::End(failed(task, &follow_up)))
     }
 
     /// What has become of a server that was to be rolled back; `None` while that lasts.
-    fn end_of_rollback(&self, rollback: &Job, server: &Server) -> Option<String> {
+    fn end_of_rollback(&self, rollback: &Task, server: &Server) -> Option<String> {
         let (name, kept) = (&server.profile.name, rollback.label().unwrap_or_default());
         let ended = end_of(rollback)?;
         Some(if let BatchItemState::Failed(why) = ended {

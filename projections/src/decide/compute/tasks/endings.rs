@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, RecoveryPoint,
+    Dataset, Destination, Event, TaskEnded, TaskKind, TaskOutcome, Leftover, LeftoverKind, Output, RecoveryPoint,
     RecoveryPointKept, RecoveryPointMeasured, PoolChange, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
     ServerChanged, ServerMoved, ServerPowerSet, ServerRemoved,
 };
-use log_format::ids::{Epoch, JobId, RecoveryPointId};
+use log_format::ids::{Epoch, TaskId, RecoveryPointId};
 
 use super::moves::server_moved_event;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
@@ -18,132 +18,132 @@ use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::trunks::trunks_off_after_export;
 use crate::decide::compute::state::Server;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::routine::BASE_SNAPSHOTS_PER_TARGET;
 use crate::decide::{Refused, Rejection, SYSTEM};
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn cancel(&self, id: JobId) -> Decided {
-        let reaches = |job: &&Job| {
-            self.rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
+    pub(in crate::decide::compute) fn cancel(&self, id: TaskId) -> Decided {
+        let reaches = |task: &&Task| {
+            self.rights.reaches(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
         };
-        let job =
-            self.compute.job(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
+        let task =
+            self.compute.task(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
         let refuse = |why: &str| Err(Refused::Conflict("cannot_cancel", format!("this task {why}")));
-        self.rights.require(match job.work {
-            JobKind::Move { .. } | JobKind::Takeover { .. } => Privilege::ServerTakeover,
-            JobKind::Copy { .. } => Privilege::ReplicationEdit,
-            JobKind::Create { .. }
-            | JobKind::Clone { .. }
-            | JobKind::Restore { .. }
-            | JobKind::Import
-            | JobKind::RestoreTest { .. }
-            | JobKind::Snapshot { .. }
-            | JobKind::Rollback { .. } => Privilege::ServerEdit,
-            JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::ServerOperate,
-            JobKind::Update { .. } => Privilege::ServerEnter,
-            JobKind::AddImage { .. } | JobKind::Tidy(_) | JobKind::ChangePool(PoolChange::Scrub) => {
+        self.rights.require(match task.work {
+            TaskKind::Move { .. } | TaskKind::Takeover { .. } => Privilege::ServerTakeover,
+            TaskKind::Copy { .. } => Privilege::ReplicationEdit,
+            TaskKind::Create { .. }
+            | TaskKind::Clone { .. }
+            | TaskKind::Restore { .. }
+            | TaskKind::Import
+            | TaskKind::RestoreTest { .. }
+            | TaskKind::Snapshot { .. }
+            | TaskKind::Rollback { .. } => Privilege::ServerEdit,
+            TaskKind::Restart | TaskKind::Stop { .. } if task.deadline.is_some() => Privilege::ServerOperate,
+            TaskKind::Update { .. } => Privilege::ServerEnter,
+            TaskKind::AddImage { .. } | TaskKind::Tidy(_) | TaskKind::ChangePool(PoolChange::Scrub) => {
                 Privilege::StorageEdit
             }
-            JobKind::MakePool { .. }
-            | JobKind::AdoptPool(_)
-            | JobKind::ChangePool(_)
-            | JobKind::Delete
-            | JobKind::Restart
-            | JobKind::Stop { .. } => {
+            TaskKind::MakePool { .. }
+            | TaskKind::AdoptPool(_)
+            | TaskKind::ChangePool(_)
+            | TaskKind::Delete
+            | TaskKind::Restart
+            | TaskKind::Stop { .. } => {
                 return refuse("cannot be undone; wait for its end");
             }
         })?;
-        match &job.end {
-            None if job.has_switched() => {
+        match &task.end {
+            None if task.has_switched() => {
                 refuse("has given the server to its new host; move it back afterwards")
             }
-            None if job.work == JobKind::Restart && !job.awaits_idle() => {
+            None if task.work == TaskKind::Restart && !task.awaits_idle() => {
                 refuse("is stopping the server already")
             }
-            None if job.is_replacing_volume() => {
+            None if task.is_replacing_volume() => {
                 refuse("is replacing the data already; roll back again afterwards")
             }
-            None if job.step() == Some(Step::RunCommand) => Ok(self.cancel_command(job)),
-            None if job.may_have_arrived() => Ok(self.cancel_live_move(job)),
-            None => Ok(self.end(job, JobOutcome::Cancelled(self.actor()))),
-            Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
+            None if task.step() == Some(Step::RunCommand) => Ok(self.cancel_command(task)),
+            None if task.may_have_arrived() => Ok(self.cancel_live_move(task)),
+            None => Ok(self.end(task, TaskOutcome::Cancelled(self.actor()))),
+            Some((_, TaskOutcome::Cancelled(_))) => Ok(Vec::new()),
             Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
         }
     }
 
     /// The events that end a job with this outcome, including clean-up and mails.
-    pub(in crate::decide::compute) fn end(&self, job: &Job, ending: JobOutcome) -> Vec<Event> {
+    pub(in crate::decide::compute) fn end(&self, task: &Task, ending: TaskOutcome) -> Vec<Event> {
         let mut events =
-            vec![JobEnded { job: job.id, subject: job.subject.clone(), ending: ending.clone() }.into()];
-        let mut leftovers = temporary_data_of(job);
-        if let Some(server) = job.server().and_then(|id| self.compute.server(id)) {
+            vec![TaskEnded { task: task.id, subject: task.subject.clone(), ending: ending.clone() }.into()];
+        let mut leftovers = temporary_data_of(task);
+        if let Some(server) = task.server().and_then(|id| self.compute.server(id)) {
             match ending {
-                JobOutcome::Completed => self.add_completion_events(job, server, &mut events, &mut leftovers),
-                JobOutcome::Failed(_) | JobOutcome::Cancelled(_) => {
-                    self.add_undo_events(job, server, &mut events, &mut leftovers)
+                TaskOutcome::Completed => self.add_completion_events(task, server, &mut events, &mut leftovers),
+                TaskOutcome::Failed(_) | TaskOutcome::Cancelled(_) => {
+                    self.add_undo_events(task, server, &mut events, &mut leftovers)
                 }
             }
         }
-        self.end_failback(job, &ending, &mut events, &mut leftovers);
-        events.extend(self.remove_unopened_repository(job, &ending));
-        self.record_image_of(job, &ending, &mut events, &mut leftovers);
-        self.record_restore_test(job, &ending, &mut events, &mut leftovers);
-        events.extend(self.mark_for_removal(Some(job.id), leftovers));
-        events.extend(self.link_judged_event(job));
+        self.end_failback(task, &ending, &mut events, &mut leftovers);
+        events.extend(self.remove_unopened_repository(task, &ending));
+        self.record_image_of(task, &ending, &mut events, &mut leftovers);
+        self.record_restore_test(task, &ending, &mut events, &mut leftovers);
+        events.extend(self.mark_for_removal(Some(task.id), leftovers));
+        events.extend(self.link_judged_event(task));
         events
     }
 
     fn add_completion_events(
         &self,
-        job: &Job,
+        task: &Task,
         server: &Server,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        match &job.work {
-            JobKind::MakePool { .. }
-            | JobKind::ChangePool(_)
-            | JobKind::AdoptPool(_)
-            | JobKind::Tidy(_)
-            | JobKind::RestoreTest { .. }
-            | JobKind::AddImage { .. }
-            | JobKind::Snapshot { .. }
-            | JobKind::Rollback { .. }
-            | JobKind::Update { .. }
-            | JobKind::Restart => {}
-            JobKind::Stop { grace_seconds } => {
+        match &task.work {
+            TaskKind::MakePool { .. }
+            | TaskKind::ChangePool(_)
+            | TaskKind::AdoptPool(_)
+            | TaskKind::Tidy(_)
+            | TaskKind::RestoreTest { .. }
+            | TaskKind::AddImage { .. }
+            | TaskKind::Snapshot { .. }
+            | TaskKind::Rollback { .. }
+            | TaskKind::Update { .. }
+            | TaskKind::Restart => {}
+            TaskKind::Stop { grace_seconds } => {
                 let (subject, grace_seconds) = (server.subject(), *grace_seconds);
                 events.extend(server.is_on.then(|| ServerPowerSet { subject, is_on: false, grace_seconds }.into()));
             }
-            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Import => {
+            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Import => {
                 events.extend(name_all_endpoints(&server.profile));
-                events.extend(trunks_off_after_export(job, server));
+                events.extend(trunks_off_after_export(task, server));
             }
-            JobKind::Restore { of, .. } => {
+            TaskKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&server.profile));
                 events.extend(self.add_restored_to_schedules(server, *of));
-                if self.compute.is_undelete(job) {
+                if self.compute.is_undelete(task) {
                     self.complete_undelete(server, leftovers);
                 }
             }
-            JobKind::Delete => self.complete_deletion((job, server), events, leftovers),
-            JobKind::Copy { to, purpose, .. } => self.keep_copy(job, (server, to, purpose), events, leftovers),
-            JobKind::Move { to } => self.complete_move(job, (server, to), events, leftovers),
-            JobKind::Takeover { to, point, .. } => {
-                if job.has_sent_last_changes() {
-                    self.complete_move(job, (server, to), events, leftovers);
+            TaskKind::Delete => self.complete_deletion((task, server), events, leftovers),
+            TaskKind::Copy { to, purpose, .. } => self.keep_copy(task, (server, to, purpose), events, leftovers),
+            TaskKind::Move { to } => self.complete_move(task, (server, to), events, leftovers),
+            TaskKind::Takeover { to, point, .. } => {
+                if task.has_sent_last_changes() {
+                    self.complete_move(task, (server, to), events, leftovers);
                 } else {
                     events.extend(self.takeover_events(server, to, *point));
-                    let diverged = LeftoverKind::Diverged(job.epoch, job.point());
-                    let remains = job.remains_without_data().unwrap_or(diverged);
-                    leftovers.push(leftover_in(&job.at, server.id, remains));
+                    let diverged = LeftoverKind::Diverged(task.epoch, task.point());
+                    let remains = task.remains_without_data().unwrap_or(diverged);
+                    leftovers.push(leftover_in(&task.at, server.id, remains));
                 }
                 // Administrators stop a server to prepare its takeover, so one that was stopped
                 // before is started again.
                 let (subject, grace_seconds) = (server.subject(), server.profile.grace_seconds);
                 let is_started =
-                    !server.is_on && !job.is_switched_off && self.compute.taken_over_by(server.id).is_none();
+                    !server.is_on && !task.is_switched_off && self.compute.taken_over_by(server.id).is_none();
                 events.extend(is_started.then(|| ServerPowerSet { subject, is_on: true, grace_seconds }.into()));
             }
         }
@@ -152,26 +152,26 @@ impl Rules<'_> {
     /// Records the points of a finished copy: at its target, and the base at its source.
     fn keep_copy(
         &self,
-        job: &Job,
+        task: &Task,
         (server, to, purpose): (&Server, &PoolRef, &SnapshotPurpose),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
         leftovers.extend(self.left_by_former_targets(server, to, purpose));
-        let dataset = job.repository.as_ref().and_then(|name| self.compute.dataset(name));
+        let dataset = task.repository.as_ref().and_then(|name| self.compute.dataset(name));
         let copies = [
             (dataset.map_or(to, |dataset| &dataset.place), purpose.clone()),
-            (&job.at, SnapshotPurpose::Base(to.clone())),
+            (&task.at, SnapshotPurpose::Base(to.clone())),
         ];
-        let snapshot = job.result_of(Step::Snapshot);
-        let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
-        for (place, purpose) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
-            let (id, place, profile) = (job.point(), place.clone(), server.profile.clone());
+        let snapshot = task.result_of(Step::Snapshot);
+        let taken_at = self.to_clock_time(snapshot.map_or(task.started_at, |done| done.at));
+        for (place, purpose) in copies.into_iter().take(if *to == task.at { 1 } else { 2 }) {
+            let (id, place, profile) = (task.point(), place.clone(), server.profile.clone());
             let point = RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile };
-            self.keep_point_and_prune(job, point, events, leftovers);
+            self.keep_point_and_prune(task, point, events, leftovers);
         }
-        if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
-            events.push(RecoveryPointMeasured { point: job.point(), bytes: *bytes }.into());
+        if let Some(Output::Uploaded(bytes)) = task.output_of(Step::Upload) {
+            events.push(RecoveryPointMeasured { point: task.point(), bytes: *bytes }.into());
         }
     }
 
@@ -201,55 +201,55 @@ impl Rules<'_> {
             .collect()
     }
 
-    fn add_undo_events(&self, job: &Job, server: &Server, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
-        match &job.work {
-            JobKind::MakePool { .. }
-            | JobKind::ChangePool(_)
-            | JobKind::AdoptPool(_)
-            | JobKind::Tidy(_)
-            | JobKind::RestoreTest { .. }
-            | JobKind::Delete
-            | JobKind::AddImage { .. }
-            | JobKind::Snapshot { .. }
-            | JobKind::Rollback { .. }
-            | JobKind::Stop { .. }
-            | JobKind::Update { .. }
-            | JobKind::Restart => {}
-            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import => {
+    fn add_undo_events(&self, task: &Task, server: &Server, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+        match &task.work {
+            TaskKind::MakePool { .. }
+            | TaskKind::ChangePool(_)
+            | TaskKind::AdoptPool(_)
+            | TaskKind::Tidy(_)
+            | TaskKind::RestoreTest { .. }
+            | TaskKind::Delete
+            | TaskKind::AddImage { .. }
+            | TaskKind::Snapshot { .. }
+            | TaskKind::Rollback { .. }
+            | TaskKind::Stop { .. }
+            | TaskKind::Update { .. }
+            | TaskKind::Restart => {}
+            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } | TaskKind::Import => {
                 events.push(ServerRemoved { subject: server.subject() }.into());
-                leftovers.push(leftover_in(&job.at, server.id, LeftoverKind::Volume(job.epoch)));
+                leftovers.push(leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch)));
             }
             // A job that ends in the log entry that starts it never reached a host, so nothing is
             // left.
-            JobKind::Copy { .. } if self.compute.job(job.id).is_none() || job.repository.is_some() => {}
-            JobKind::Copy { to, .. } => {
-                let target = job.result_of(Step::Snapshot).map(|_| to);
-                let places = [&job.at].into_iter().chain(target);
+            TaskKind::Copy { .. } if self.compute.task(task.id).is_none() || task.repository.is_some() => {}
+            TaskKind::Copy { to, .. } => {
+                let target = task.result_of(Step::Snapshot).map(|_| to);
+                let places = [&task.at].into_iter().chain(target);
                 leftovers.extend(
-                    places.map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(job.point()))),
+                    places.map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point()))),
                 );
             }
             // It has made no volume, and a wipe in its epoch could hit that of the failover.
-            JobKind::Move { .. } if self.compute.waits_for_failover(job) => {}
-            JobKind::Move { to } | JobKind::Takeover { to, .. } => {
-                events.extend(job.has_switched().then(|| server_moved_event(server, &job.at)));
+            TaskKind::Move { .. } if self.compute.waits_for_failover(task) => {}
+            TaskKind::Move { to } | TaskKind::Takeover { to, .. } => {
+                events.extend(task.has_switched().then(|| server_moved_event(server, &task.at)));
                 // While the target still has an older volume to remove, this job has created no
                 // volume there.
-                if self.compute.host_with_blocking_leftover(job).is_none() {
+                if self.compute.host_with_blocking_leftover(task).is_none() {
                     // The server may have run on a target that has tried to start it, or that
                     // was outwaited.
-                    let may_have_run = job.has_switched();
+                    let may_have_run = task.has_switched();
                     #[cfg(bug = "turned_back_move_wipes")]
                     let may_have_run = may_have_run && !log_format::planted::is_on("turned_back_move_wipes");
                     let remains = match may_have_run
-                        || job.output_of(Step::CheckArrival) == Some(&Output::Lapsed)
+                        || task.output_of(Step::CheckArrival) == Some(&Output::Lapsed)
                     {
                         true => {
-                            LeftoverKind::Diverged(job.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
+                            LeftoverKind::Diverged(task.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
                         }
-                        false => LeftoverKind::Volume(job.epoch),
+                        false => LeftoverKind::Volume(task.epoch),
                     };
-                    leftovers.push(leftover_in(to, server.id, job.remains_without_data().unwrap_or(remains)));
+                    leftovers.push(leftover_in(to, server.id, task.remains_without_data().unwrap_or(remains)));
                 }
             }
         }
@@ -259,7 +259,7 @@ impl Rules<'_> {
     /// that gets a test boot displaces older ones only after that check.
     fn keep_point_and_prune(
         &self,
-        job: &Job,
+        task: &Task,
         point: RecoveryPoint,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
@@ -268,7 +268,7 @@ impl Rules<'_> {
         let check = dataset.filter(|dataset| dataset.tests_each_backup).map(|_| self.start_test_boot(&point));
         let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
         let all: Vec<&RecoveryPoint> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
-        let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
+        let destination = task.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
         leftovers.extend(match (&point.purpose, destination, dataset) {
             (SnapshotPurpose::Base(_), ..) => {
                 self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
@@ -315,50 +315,50 @@ impl Rules<'_> {
         let surplus = all
             .iter()
             .enumerate()
-            .filter(|(place, point)| !kept.contains(place) && !self.is_used_by_open_job(point));
+            .filter(|(place, point)| !kept.contains(place) && !self.is_used_by_open_task(point));
         surplus.map(|(_, point)| snapshot(point)).collect()
     }
 }
 
 /// The temporary snapshots and volumes of a job, which are removed when it ends.
-fn temporary_data_of(job: &Job) -> Vec<Leftover> {
-    let Some(server) = job.reads() else { return Vec::new() };
-    match &job.work {
-        JobKind::Clone { .. } => vec![leftover_in(&job.at, server, LeftoverKind::Snapshot(job.point()))],
-        JobKind::Copy { .. } if job.repository.is_some() => {
-            vec![leftover_in(&job.at, server, LeftoverKind::Snapshot(job.snapshot_point()))]
+fn temporary_data_of(task: &Task) -> Vec<Leftover> {
+    let Some(server) = task.reads() else { return Vec::new() };
+    match &task.work {
+        TaskKind::Clone { .. } => vec![leftover_in(&task.at, server, LeftoverKind::Snapshot(task.point()))],
+        TaskKind::Copy { .. } if task.repository.is_some() => {
+            vec![leftover_in(&task.at, server, LeftoverKind::Snapshot(task.snapshot_point()))]
         }
-        JobKind::Move { .. } if job.is_live() || job.keeps_volume() => Vec::new(),
-        JobKind::Move { to } => {
-            let second = job.planned.as_ref().map(|_| job.second_point());
-            let points = [job.point(), job.last_point()].into_iter().chain(second);
+        TaskKind::Move { .. } if task.is_live() || task.keeps_volume() => Vec::new(),
+        TaskKind::Move { to } => {
+            let second = task.planned.as_ref().map(|_| task.second_point());
+            let points = [task.point(), task.last_point()].into_iter().chain(second);
             points
                 .flat_map(|point| {
-                    [&job.at, to].map(|place| leftover_in(place, server, LeftoverKind::Snapshot(point)))
+                    [&task.at, to].map(|place| leftover_in(place, server, LeftoverKind::Snapshot(point)))
                 })
                 .collect()
         }
-        JobKind::Takeover { .. } if job.sends_last_changes() && job.result_of(Step::Stop).is_some() => {
-            last_snapshots_of(job)
+        TaskKind::Takeover { .. } if task.sends_last_changes() && task.result_of(Step::Stop).is_some() => {
+            last_snapshots_of(task)
         }
-        JobKind::RestoreTest { .. } => {
-            vec![leftover_in(&job.at, job.restore_test_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
+        TaskKind::RestoreTest { .. } => {
+            vec![leftover_in(&task.at, task.restore_test_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
-        JobKind::Snapshot { .. } | JobKind::Rollback { .. } | JobKind::Update { .. } => {
-            temporary_snapshots_of(job)
+        TaskKind::Snapshot { .. } | TaskKind::Rollback { .. } | TaskKind::Update { .. } => {
+            temporary_snapshots_of(task)
         }
-        JobKind::MakePool { .. }
-        | JobKind::ChangePool(_)
-        | JobKind::AddImage { .. }
-        | JobKind::Import
-        | JobKind::AdoptPool(_)
-        | JobKind::Tidy(_)
-        | JobKind::Restart
-        | JobKind::Stop { .. }
-        | JobKind::Create { .. }
-        | JobKind::Restore { .. }
-        | JobKind::Delete
-        | JobKind::Copy { .. }
-        | JobKind::Takeover { .. } => Vec::new(),
+        TaskKind::MakePool { .. }
+        | TaskKind::ChangePool(_)
+        | TaskKind::AddImage { .. }
+        | TaskKind::Import
+        | TaskKind::AdoptPool(_)
+        | TaskKind::Tidy(_)
+        | TaskKind::Restart
+        | TaskKind::Stop { .. }
+        | TaskKind::Create { .. }
+        | TaskKind::Restore { .. }
+        | TaskKind::Delete
+        | TaskKind::Copy { .. }
+        | TaskKind::Takeover { .. } => Vec::new(),
     }
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use log_format::event::{
-    ComputeEvent, Event, Feature, JobDeadlineSet, JobKind, JobPlanned, Output, PoolRef, Privilege, Step,
+    ComputeEvent, Event, Feature, TaskDeadlineSet, TaskKind, TaskPlanned, Output, PoolRef, Privilege, Step,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::command::IdleWork;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::{check_range, checked_grace};
 
@@ -20,15 +20,15 @@ pub const DEFAULT_DEADLINE_SECONDS: u32 = 30 * 60;
 pub const MAX_DEADLINE_SECONDS: u32 = 86_400;
 
 impl Compute {
-    pub(in crate::decide::compute) fn apply_deadline(&mut self, set: &JobDeadlineSet, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_deadline(&mut self, set: &TaskDeadlineSet, at: Timestamp) {
         let deadline = at.after(Duration::from_secs(set.seconds.into()));
-        self.jobs.entry(set.job).and_modify(|job| job.deadline = Some(deadline));
+        self.tasks.entry(set.task).and_modify(|task| task.deadline = Some(deadline));
     }
 }
 
-impl Job {
+impl Task {
     pub(in crate::decide::compute) fn is_move_awaiting_idle(&self) -> bool {
-        matches!(self.work, JobKind::Move { .. }) && self.awaits_idle()
+        matches!(self.work, TaskKind::Move { .. }) && self.awaits_idle()
     }
 }
 
@@ -38,7 +38,7 @@ impl Rules<'_> {
         let events = match work {
             IdleWork::Move(to) => {
                 let server = self.server(id, Privilege::ServerTakeover)?;
-                self.refuse_if_busy(server, Job::is_move_awaiting_idle)?;
+                self.refuse_if_busy(server, Task::is_move_awaiting_idle)?;
                 let former = server.former_place.as_ref().map(|place| place.host);
                 match to.or(former) {
                     Some(to) if self.compute.has(Feature::CallsSpared) => {
@@ -47,9 +47,9 @@ impl Rules<'_> {
                     Some(_) | None => self.move_server(id, to)?,
                 }
             }
-            IdleWork::Stop(grace) => self.start_stop_job(id, grace)?,
+            IdleWork::Stop(grace) => self.start_stop_task(id, grace)?,
             IdleWork::Restart => {
-                self.refuse_if_busy(self.server(id, Privilege::ServerOperate)?, Job::awaits_idle)?;
+                self.refuse_if_busy(self.server(id, Privilege::ServerOperate)?, Task::awaits_idle)?;
                 self.restart(id)?
             }
         };
@@ -65,30 +65,30 @@ impl Rules<'_> {
     ) -> Decided {
         check_range("deadline_seconds", seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
         if seconds.is_some() {
-            self.refuse_if_busy(self.server(id, Privilege::ServerTakeover)?, Job::is_move_awaiting_idle)?;
+            self.refuse_if_busy(self.server(id, Privilege::ServerTakeover)?, Task::is_move_awaiting_idle)?;
         }
         let events = self.start_move_to_pool(id, to)?;
         Ok(if let Some(seconds) = seconds { self.with_wait_for_idle(events, seconds) } else { events })
     }
 
-    fn start_stop_job(&self, id: ServerId, grace: Option<u32>) -> Decided {
+    fn start_stop_task(&self, id: ServerId, grace: Option<u32>) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
         if self.compute.state_of(server) != ServerPhase::Running {
             return self.set_power(id, false, grace);
         }
         let grace_seconds = grace.map_or(Ok(server.profile.grace_seconds), checked_grace)?;
-        self.refuse_if_busy(server, |job| job.has_own_epoch() || job.awaits_idle())?;
+        self.refuse_if_busy(server, |task| task.has_own_epoch() || task.awaits_idle())?;
         self.require_active_host(server.place.host)?;
-        self.start(Some(server.subject()), server.place.clone(), JobKind::Stop { grace_seconds })
+        self.start(Some(server.subject()), server.place.clone(), TaskKind::Stop { grace_seconds })
     }
 
     /// Lets the job that these events start wait before its stop, for so many seconds at most.
     pub(super) fn with_wait_for_idle(&self, mut events: Vec<Event>, seconds: u32) -> Vec<Event> {
-        let job = self.new_job_id();
+        let task = self.new_task_id();
         let compute =
             |event: &Event| if let Event::Compute(event) = event { Some((**event).clone()) } else { None };
         let steps = events.iter().filter_map(compute).find_map(|event| {
-            let ComputeEvent::JobStarted(started) = event else { return None };
+            let ComputeEvent::TaskStarted(started) = event else { return None };
             Some(self.compute.current_steps(
                 &started.work,
                 &started.at,
@@ -98,23 +98,23 @@ impl Rules<'_> {
         let Some(mut steps) = steps else { return events };
         if let Some(stop) = steps.iter().position(|step| *step == Step::Stop) {
             steps.insert(stop, Step::AwaitIdle);
-            events.retain(|event| !matches!(compute(event), Some(ComputeEvent::JobPlanned(_))));
-            events.push(JobPlanned { job, steps, cause: None }.into());
+            events.retain(|event| !matches!(compute(event), Some(ComputeEvent::TaskPlanned(_))));
+            events.push(TaskPlanned { task, steps, cause: None }.into());
         }
-        events.push(JobDeadlineSet { job, seconds }.into());
+        events.push(TaskDeadlineSet { task, seconds }.into());
         events
     }
 
     /// Lets a job go on whose deadline has come while its server still has calls.
-    pub(super) fn end_overdue_wait(&self, job: &Job) -> Option<Vec<Event>> {
-        if self.compute.waits_for_failover(job) {
+    pub(super) fn end_overdue_wait(&self, task: &Task) -> Option<Vec<Event>> {
+        if self.compute.waits_for_failover(task) {
             return None;
         }
-        let is_overdue = job.awaits_idle() && job.deadline.is_some_and(|deadline| deadline <= self.now.log);
+        let is_overdue = task.awaits_idle() && task.deadline.is_some_and(|deadline| deadline <= self.now.log);
         #[cfg(bug = "idle_not_awaited")]
-        let is_overdue = is_overdue || (job.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
-        let may_have_calls = job.server().and_then(|id| self.compute.server(id)).is_some_and(|server| server.is_on);
+        let is_overdue = is_overdue || (task.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
+        let may_have_calls = task.server().and_then(|id| self.compute.server(id)).is_some_and(|server| server.is_on);
         let output = if may_have_calls { Output::Overdue } else { Output::Done };
-        job.step().filter(|_| is_overdue).map(|step| self.step_done_events(job, step, output))
+        task.step().filter(|_| is_overdue).map(|step| self.step_done_events(task, step, output))
     }
 }

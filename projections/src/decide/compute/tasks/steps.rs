@@ -1,26 +1,26 @@
 //! The steps of each kind of job.
 //!
 //! To change the steps of a job, edit `current_steps` only. The rules then write them into the
-//! log as `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next
+//! log as `TaskPlanned`, so old logs replay as before, and hosts of two versions agree on the next
 //! step.
 
-use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, SnapshotPurpose, Step};
+use log_format::event::{Event, TaskKind, TaskPlanned, TaskStarted, PoolRef, SnapshotPurpose, Step};
 use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::default_steps;
+use crate::decide::compute::state::task::default_steps;
 
 impl Compute {
     /// The steps of a job that starts now. A step occurs once in a job.
-    pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef, server: Option<ServerId>) -> Vec<Step> {
-        use JobKind::{Clone, Create, RestoreTest, Import, Move, Restore, Takeover};
+    pub(super) fn current_steps(&self, work: &TaskKind, at: &PoolRef, server: Option<ServerId>) -> Vec<Step> {
+        use TaskKind::{Clone, Create, RestoreTest, Import, Move, Restore, Takeover};
         let (to, mut steps) = (work.target().unwrap_or(at), local_steps(work, at).to_vec());
         if matches!(work, Move { .. }) && self.is_same_shared_pool(at, to) {
             steps = vec![Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start];
         } else if matches!(work, Takeover { .. }) && self.is_same_shared_pool(at, to) {
             steps = vec![Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach];
-        } else if *work == JobKind::Restart {
+        } else if *work == TaskKind::Restart {
             steps.insert(0, Step::CheckTarget);
         } else if matches!(
             work,
@@ -41,9 +41,9 @@ impl Compute {
     }
 }
 
-fn local_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+fn local_steps(work: &TaskKind, at: &PoolRef) -> &'static [Step] {
     match work {
-        JobKind::Move { .. } => &[
+        TaskKind::Move { .. } => &[
             Step::CheckTarget,
             Step::Snapshot,
             Step::Send,
@@ -56,38 +56,38 @@ fn local_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
             Step::MakeVolume,
             Step::Start,
         ],
-        JobKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
-        JobKind::Copy { purpose: SnapshotPurpose::SentToSite(_), .. } => &[Step::Snapshot, Step::SendToSite],
-        JobKind::MakePool { .. }
-        | JobKind::Import
-        | JobKind::AdoptPool(_)
-        | JobKind::Tidy(_)
-        | JobKind::ChangePool(_)
-        | JobKind::Create { .. }
-        | JobKind::Restore { .. }
-        | JobKind::Clone { .. }
-        | JobKind::Delete
-        | JobKind::Copy { .. }
-        | JobKind::RestoreTest { .. }
-        | JobKind::AddImage { .. }
-        | JobKind::Snapshot { .. }
-        | JobKind::Rollback { .. }
-        | JobKind::Stop { .. }
-        | JobKind::Update { .. }
-        | JobKind::Restart => default_steps(work, at),
+        TaskKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
+        TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(_), .. } => &[Step::Snapshot, Step::SendToSite],
+        TaskKind::MakePool { .. }
+        | TaskKind::Import
+        | TaskKind::AdoptPool(_)
+        | TaskKind::Tidy(_)
+        | TaskKind::ChangePool(_)
+        | TaskKind::Create { .. }
+        | TaskKind::Restore { .. }
+        | TaskKind::Clone { .. }
+        | TaskKind::Delete
+        | TaskKind::Copy { .. }
+        | TaskKind::RestoreTest { .. }
+        | TaskKind::AddImage { .. }
+        | TaskKind::Snapshot { .. }
+        | TaskKind::Rollback { .. }
+        | TaskKind::Stop { .. }
+        | TaskKind::Update { .. }
+        | TaskKind::Restart => default_steps(work, at),
     }
 }
 
 impl Rules<'_> {
     /// The event that lists the steps of a new job, if they differ from [`default_steps`].
-    pub(in crate::decide::compute) fn job_planned_event(
+    pub(in crate::decide::compute) fn task_planned_event(
         &self,
-        JobStarted { job, subject, work, at, .. }: &JobStarted,
+        TaskStarted { task, subject, work, at, .. }: &TaskStarted,
     ) -> Option<Event> {
         let is_upload =
-            matches!(work, JobKind::Copy { purpose, .. } if self.compute.repository_for(purpose).is_some());
+            matches!(work, TaskKind::Copy { purpose, .. } if self.compute.repository_for(purpose).is_some());
         let mut points = subject.iter().flat_map(|subject| self.compute.points_of(subject.id));
-        let is_download = matches!(work, JobKind::Rollback { point: id, .. }
+        let is_download = matches!(work, TaskKind::Rollback { point: id, .. }
             if points.any(|point| point.id == *id && self.compute.repository_of(point).is_some()));
         let steps = if is_upload {
             vec![Step::Snapshot, Step::Upload]
@@ -96,6 +96,6 @@ impl Rules<'_> {
         } else {
             self.compute.current_steps(work, at, subject.as_ref().map(|subject| subject.id))
         };
-        (steps != default_steps(work, at)).then(|| JobPlanned { job: *job, steps, cause: None }.into())
+        (steps != default_steps(work, at)).then(|| TaskPlanned { task: *task, steps, cause: None }.into())
     }
 }

@@ -10,7 +10,7 @@ use super::*;
 impl Cluster {
     /// Why the newest job failed.
     fn failure(&self) -> Option<ProblemCode> {
-        if let (_, JobOutcome::Failed(problem)) = self.job().end? { Some(problem.code) } else { None }
+        if let (_, TaskOutcome::Failed(problem)) = self.task().end? { Some(problem.code) } else { None }
     }
 
     fn leases(&self, host: HostId) -> (usize, usize) {
@@ -23,23 +23,23 @@ impl Cluster {
 fn a_late_repeated_or_foreign_report_changes_nothing() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
-    let (job, steps) = (cluster.job().id, cluster.job().steps().to_vec());
+    let (task, steps) = (cluster.task().id, cluster.task().steps().to_vec());
     for due in &steps {
-        let host = cluster.job().host();
+        let host = cluster.task().host();
         for (step, result) in
             steps.iter().flat_map(|step| [(*step, Ok(Output::Done)), (*step, trouble(ProblemCode::NoSpace))])
         {
-            let report = |failures| Report::Step { job, step, failures, result: result.clone() };
+            let report = |failures| Report::Step { task, step, failures, result: result.clone() };
             assert_eq!([cluster.report(THREE, report(0)), cluster.report(host, report(1))], [[], []]);
             assert!(step == *due || cluster.report(host, report(0)).is_empty());
         }
-        let lapsed = Report::Step { job, step: *due, failures: 0, result: Ok(Output::Lapsed) };
+        let lapsed = Report::Step { task, step: *due, failures: 0, result: Ok(Output::Lapsed) };
         assert_eq!(cluster.report(TWO, lapsed), []);
         assert_eq!(cluster.server("pbx").place.host, if *due == Step::Start { TWO } else { ONE });
         cluster.answer(Ok(Output::Done));
     }
     assert_eq!(cluster.server("pbx").place.host, TWO);
-    cluster.refuse(ComputeCommand::Cancel(job), "cannot_cancel", "has completed already");
+    cluster.refuse(ComputeCommand::Cancel(task), "cannot_cancel", "has completed already");
     let (model, views) = crate::world::replay(&cluster.world.log);
     assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
 }
@@ -72,7 +72,7 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     cluster.work_until(Some(Step::Stop));
     let [Action::Request(EngineRequest::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
     assert!(start.epoch < stop.epoch);
-    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     assert!(stop.epoch < cluster.server("pbx").epoch);
 }
 
@@ -112,9 +112,9 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
     cluster.order(CommandBody::MarkHostActive { host: ONE });
     cluster.take_over(false);
-    let (job, step, result) = (cluster.job().id, Step::Stop, Ok(Output::Lapsed));
+    let (task, step, result) = (cluster.task().id, Step::Stop, Ok(Output::Lapsed));
     assert_eq!(cluster.actions(TWO), []);
-    assert_eq!(cluster.report(TWO, Report::Step { job, step, failures: 0, result }), []);
+    assert_eq!(cluster.report(TWO, Report::Step { task, step, failures: 0, result }), []);
     cluster.lose(ONE);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.planned(TWO, &[]).remove(0);
@@ -155,7 +155,7 @@ fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
     for (lost, next) in [(ONE, TWO), (TWO, THREE)] {
         cluster.lose(lost);
         cluster.due();
-        assert_eq!(cluster.job().host(), next);
+        assert_eq!(cluster.task().host(), next);
         cluster.order(CommandBody::MarkHostActive { host: lost });
     }
     cluster.lose(THREE);
@@ -179,11 +179,11 @@ fn a_removed_host_gets_no_server() {
 }
 
 #[test]
-fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service() {
+fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service() {
     let mut cluster = Cluster::new();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.grant(ComputeCommand::Move(cluster.pbx, None));
-    assert_eq!(cluster.state().host_with_blocking_leftover(&cluster.job()), Some(ONE));
+    assert_eq!(cluster.state().host_with_blocking_leftover(&cluster.task()), Some(ONE));
     cluster.world.pass(31);
     assert_eq!(cluster.due(), []);
     cluster.report(ONE, Report::Capabilities(None, 20));

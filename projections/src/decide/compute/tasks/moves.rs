@@ -8,7 +8,7 @@
 //! ```
 
 use log_format::event::{
-    Event, FailoverMode, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Output, RecoveryPoint,
+    Event, FailoverMode, Feature, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, Output, RecoveryPoint,
     RecoveryPointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, ServerMoved,
 };
 use log_format::ids::RecoveryPointId;
@@ -16,14 +16,14 @@ use log_format::ids::RecoveryPointId;
 use super::reports::is_transient;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 pub(in crate::decide::compute) fn server_moved_event(server: &Server, to: &PoolRef) -> Event {
     ServerMoved { subject: server.subject(), to: to.clone(), mac_held_by: None }.into()
 }
 
-impl Job {
+impl Task {
     /// What a move or a takeover leaves where its server does not stay, if that has no data of its
     /// own.
     pub(super) fn remains_without_data(&self) -> Option<LeftoverKind> {
@@ -49,57 +49,57 @@ impl Compute {
     }
 
     /// Whether a move goes from one host's own pool to another's.
-    fn is_between_local_pools(&self, job: &Job) -> bool {
-        !job.stays_on_host() && !job.work.target().into_iter().chain([&job.at]).any(|own| self.is_shared(own))
+    fn is_between_local_pools(&self, task: &Task) -> bool {
+        !task.stays_on_host() && !task.work.target().into_iter().chain([&task.at]).any(|own| self.is_shared(own))
     }
 
     /// The purpose of the recovery point that a move leaves on the former host: that of the points
     /// on the new host, which are of no use once the server runs there.
-    pub(in crate::decide::compute) fn purpose_at_former_host(&self, job: &Job) -> Option<&SnapshotPurpose> {
+    pub(in crate::decide::compute) fn purpose_at_former_host(&self, task: &Task) -> Option<&SnapshotPurpose> {
         #[cfg(bug = "move_leaves_no_point")]
         if log_format::planted::is_on("move_leaves_no_point") {
             return None;
         }
-        if !matches!(job.work, JobKind::Move { .. }) && !job.has_sent_last_changes() {
+        if !matches!(task.work, TaskKind::Move { .. }) && !task.has_sent_last_changes() {
             return None;
         }
-        let to = job.work.target()?;
-        let server = self.server(job.server()?).filter(|_| self.is_between_local_pools(job))?;
+        let to = task.work.target()?;
+        let server = self.server(task.server()?).filter(|_| self.is_between_local_pools(task))?;
         let there = self.points_of(server.id).iter().filter(|point| point.place.host == to.host);
-        let of_jobs = there.filter_map(|point| {
+        let of_tasks = there.filter_map(|point| {
             let SnapshotPurpose::Replica(name) = &point.purpose else { return None };
             Some((&point.purpose, self.plan(name)?.failover_of(server) == FailoverMode::Automatic))
         });
-        let (purpose, _) = of_jobs.max_by_key(|(_, is_automatic)| *is_automatic)?;
-        (self.has(Feature::PointAfterMove) && !self.is_removed(job.at.host)).then_some(purpose)
+        let (purpose, _) = of_tasks.max_by_key(|(_, is_automatic)| *is_automatic)?;
+        (self.has(Feature::PointAfterMove) && !self.is_removed(task.at.host)).then_some(purpose)
     }
 }
 
 impl Rules<'_> {
     /// The events that follow a completed step of a move that is not finished yet.
-    pub(super) fn events_after_move_step(&self, job: &Job, done: Step) -> Vec<Event> {
-        let (JobKind::Move { to }, Some(server)) = (&job.work, job.server().and_then(|id| self.compute.server(id)))
+    pub(super) fn events_after_move_step(&self, task: &Task, done: Step) -> Vec<Event> {
+        let (TaskKind::Move { to }, Some(server)) = (&task.work, task.server().and_then(|id| self.compute.server(id)))
         else {
             return Vec::new();
         };
         if done == Step::SecondSend {
             // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
             let first =
-                [&job.at, to].map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(job.point())));
-            return self.mark_for_removal(Some(job.id), first.into());
+                [&task.at, to].map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point())));
+            return self.mark_for_removal(Some(task.id), first.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter(
-            (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start) && job.has_switched())
+            (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start) && task.has_switched())
                 .then(|| server_moved_event(server, to)),
         )
     }
 
     /// The reason to roll a move back although the step `done` succeeded, if there is one.
-    pub(super) fn reason_to_undo_move(&self, job: &Job, done: Step) -> Option<Problem> {
-        let (server, to) = (self.compute.server(job.server()?)?, self.host_name(job.work.target()?.host));
-        let (name, source) = (&server.profile.name, self.host_name(job.at.host));
-        match (done, job.output_of(done)?, &job.cause) {
+    pub(super) fn reason_to_undo_move(&self, task: &Task, done: Step) -> Option<Problem> {
+        let (server, to) = (self.compute.server(task.server()?)?, self.host_name(task.work.target()?.host));
+        let (name, source) = (&server.profile.name, self.host_name(task.at.host));
+        match (done, task.output_of(done)?, &task.cause) {
             (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && server.is_on => {
                 let why = sent.fallback.as_deref().unwrap_or("the two pools have no snapshot in common");
                 let detail = format!(
@@ -110,13 +110,13 @@ impl Rules<'_> {
             }
             // It was of no use there. What it has written is kept as a snapshot.
             (Step::StopAtTarget, _, Some(cause))
-                if job.output_of(Step::Start).is_some() && self.silent_since(job.at.host).is_none() =>
+                if task.output_of(Step::Start).is_some() && self.silent_since(task.at.host).is_none() =>
             {
                 let detail = format!("{name} is not reached on {to}, so it goes on at {source}: {cause}");
                 Some(Problem::new(cause.code, detail))
             }
             // A server that has run on the target may have written data there, so it stays there.
-            (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(job.at.host).is_none() => {
+            (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(task.at.host).is_none() => {
                 let detail = format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
                 Some(Problem::new(cause.code, detail))
             }
@@ -127,34 +127,34 @@ impl Rules<'_> {
     /// Handles a step that failed for good after the target became the server's owner. The move
     /// rolls back only if the engine itself refused the start, or the server is not reached. After
     /// any other failure the target may be unable to stop it, and it would run twice.
-    pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
-        let may_turn_back = (job.step() == Some(Step::Start) && !job.is_live())
-            || (job.step() == Some(Step::AwaitService) && self.silent_since(job.at.host).is_none());
+    pub(super) fn after_failed_start(&self, task: &Task, problem: Problem) -> Vec<Event> {
+        let may_turn_back = (task.step() == Some(Step::Start) && !task.is_live())
+            || (task.step() == Some(Step::AwaitService) && self.silent_since(task.at.host).is_none());
         if !may_turn_back || is_transient(problem.code) {
-            return self.end(job, JobOutcome::Completed);
+            return self.end(task, TaskOutcome::Completed);
         }
-        let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
-        vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
+        let steps = task.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
+        vec![TaskPlanned { task: task.id, steps, cause: Some(problem) }.into()]
     }
 
     /// Adds what follows from a completed move, or from a takeover that has sent the last changes.
     pub(super) fn complete_move(
         &self,
-        job: &Job,
+        task: &Task,
         (server, to): (&Server, &PoolRef),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        events.extend((!job.has_switched()).then(|| server_moved_event(server, to)));
-        leftovers.push(leftover_in(&job.at, server.id, self.remains_at_source(job)));
-        if job.keeps_volume() {
+        events.extend((!task.has_switched()).then(|| server_moved_event(server, to)));
+        leftovers.push(leftover_in(&task.at, server.id, self.remains_at_source(task)));
+        if task.keeps_volume() {
             return;
         }
         // The former host keeps only the base snapshots that it shares with the new host.
-        let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
-        let there = self.compute.points_of(server.id).iter().filter(|point| point.place == job.at);
+        let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&task.at));
+        let there = self.compute.points_of(server.id).iter().filter(|point| point.place == task.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
-        for point in self.points_left_by_move(job, server, to) {
+        for point in self.points_left_by_move(task, server, to) {
             leftovers.retain(|own| *own != snapshot(&point));
             events.push(RecoveryPointKept { point }.into());
         }
@@ -162,40 +162,40 @@ impl Rules<'_> {
 
     /// The recovery point that a move leaves on the former host, and its base on the new one. A live
     /// move takes no snapshot, so there the newest base becomes the recovery point.
-    fn points_left_by_move(&self, job: &Job, server: &Server, to: &PoolRef) -> Vec<RecoveryPoint> {
-        let Some(purpose) = self.compute.purpose_at_former_host(job).cloned() else { return Vec::new() };
+    fn points_left_by_move(&self, task: &Task, server: &Server, to: &PoolRef) -> Vec<RecoveryPoint> {
+        let Some(purpose) = self.compute.purpose_at_former_host(task).cloned() else { return Vec::new() };
         let points = self.compute.points_of(server.id);
-        let Some(taken) = job.result_of(Step::LastSnapshot) else {
+        let Some(taken) = task.result_of(Step::LastSnapshot) else {
             let is_base =
-                |point: &&RecoveryPoint| point.place == job.at && point.purpose == SnapshotPurpose::Base(to.clone());
+                |point: &&RecoveryPoint| point.place == task.at && point.purpose == SnapshotPurpose::Base(to.clone());
             return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { purpose, ..base.clone() }));
         };
         let stopped_at = self.compute.taken_over_by(server.id).map_or(taken.at, |away| away.since);
-        let (id, taken_at, profile) = (job.last_point(), self.to_clock_time(stopped_at), server.profile.clone());
-        let point = RecoveryPoint { server: server.id, id, place: job.at.clone(), purpose, taken_at, profile };
+        let (id, taken_at, profile) = (task.last_point(), self.to_clock_time(stopped_at), server.profile.clone());
+        let point = RecoveryPoint { server: server.id, id, place: task.at.clone(), purpose, taken_at, profile };
         let base =
-            RecoveryPoint { place: to.clone(), purpose: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
+            RecoveryPoint { place: to.clone(), purpose: SnapshotPurpose::Base(task.at.clone()), ..point.clone() };
         vec![point, base]
     }
 
     /// The data that a completed move leaves on its source host. Until the target has confirmed the
     /// start, the source's volume may be the only one that works, so it stays as a snapshot.
-    fn remains_at_source(&self, job: &Job) -> LeftoverKind {
-        if let Some(remains) = job.remains_without_data() {
+    fn remains_at_source(&self, task: &Task) -> LeftoverKind {
+        if let Some(remains) = task.remains_without_data() {
             remains
-        } else if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
-            LeftoverKind::Diverged(job.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
+        } else if task.has_switched() && !task.is_live() && task.output_of(Step::Start).is_none() {
+            LeftoverKind::Diverged(task.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
         } else {
-            LeftoverKind::Volume(job.epoch)
+            LeftoverKind::Volume(task.epoch)
         }
     }
 
     /// Adds the names of host and server to a problem found by a check of the target host.
-    pub(super) fn explain_target_problem(&self, job: &Job, problem: Problem) -> Problem {
-        let is_check = matches!(job.step(), Some(Step::CheckTarget | Step::RecheckTarget));
-        let Some(subject) = job.subject.as_ref().filter(|_| is_check) else { return problem };
-        let (host, name) = (self.host_name(job.host()), &subject.name);
-        let verb = if job.repository.is_some() { "restore" } else { "run" };
+    pub(super) fn explain_target_problem(&self, task: &Task, problem: Problem) -> Problem {
+        let is_check = matches!(task.step(), Some(Step::CheckTarget | Step::RecheckTarget));
+        let Some(subject) = task.subject.as_ref().filter(|_| is_check) else { return problem };
+        let (host, name) = (self.host_name(task.host()), &subject.name);
+        let verb = if task.repository.is_some() { "restore" } else { "run" };
         Problem::new(
             problem.code,
             format!("host {host} cannot {verb} {name}, so nothing was stopped: {problem}"),

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
+    Actor, Destination, TaskKind, TaskOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
     SkipReason, Source, Step, Subject, Transfer, ServerSpec,
 };
-use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{CommandId, Epoch, HostId, ImageId, TaskId, RecoveryPointId, RunId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +23,10 @@ pub struct StepResult {
 
 /// Multi-step work on a virtual server or a pool. The next step follows from this state alone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Job {
+#[serde(rename = "Job")]
+pub struct Task {
     /// The job's id.
-    pub id: JobId,
+    pub id: TaskId,
     /// The command that started the job.
     pub command: CommandId,
     /// The virtual server that the job works on; `None` if the job creates a pool.
@@ -38,14 +39,14 @@ pub struct Job {
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
     /// What the job does.
-    pub work: JobKind,
+    pub work: TaskKind,
     /// The SSH keys, variables and SIP accounts of the server that the job creates, encrypted.
     pub setup: Option<Sealed>,
     /// The user or component that requested the job.
     pub by: Actor,
     /// When the job started.
     pub started_at: Timestamp,
-    /// The steps from a `JobPlanned` event; `None`: the default steps for this kind of job.
+    /// The steps from a `TaskPlanned` event; `None`: the default steps for this kind of job.
     pub planned: Option<Vec<Step>>,
     /// The failure that makes a move roll back to its source host.
     pub cause: Option<Problem>,
@@ -70,10 +71,10 @@ pub struct Job {
     /// How many phones came back after the job had interrupted its server.
     pub phones: Option<PhonesBack>,
     /// When and how the job ended; `None`: it is still running.
-    pub end: Option<(Timestamp, JobOutcome)>,
+    pub end: Option<(Timestamp, TaskOutcome)>,
 }
 
-impl Job {
+impl Task {
     /// All steps of the job, in order.
     pub fn steps(&self) -> &[Step] {
         self.planned.as_deref().unwrap_or_else(|| default_steps(&self.work, &self.at))
@@ -105,7 +106,7 @@ impl Job {
 
     /// Whether the job is a move whose target host already owns the server.
     pub fn has_switched(&self) -> bool {
-        matches!(self.work, JobKind::Move { .. })
+        matches!(self.work, TaskKind::Move { .. })
             && self.planned.is_some()
             && (self.output_of(if self.keeps_volume() { Step::Attach } else { Step::MakeVolume }).is_some()
                 || self.arrival().is_some())
@@ -116,7 +117,7 @@ impl Job {
         use Step::{
             CheckArrival, CheckHardware, CheckTarget, MakeVolume, Migrate, RecheckTarget, Start, StopAtTarget,
         };
-        if let (JobKind::Rollback { from, .. }, Some(Step::Send)) = (&self.work, self.step()) {
+        if let (TaskKind::Rollback { from, .. }, Some(Step::Send)) = (&self.work, self.step()) {
             return from.host;
         }
         match (self.work.target(), self.step()) {
@@ -147,7 +148,7 @@ impl Job {
 
     /// The virtual server whose volume or snapshots the job reads.
     pub fn reads(&self) -> Option<ServerId> {
-        if let JobKind::Clone { original: of } | JobKind::Restore { of, .. } = self.work {
+        if let TaskKind::Clone { original: of } | TaskKind::Restore { of, .. } = self.work {
             Some(of)
         } else {
             self.server()
@@ -156,10 +157,10 @@ impl Job {
 
     /// The recovery point or backup from which the job creates a volume.
     pub fn source_point(&self) -> Option<RecoveryPointId> {
-        if let JobKind::Takeover { point, .. }
-        | JobKind::Restore { point, .. }
-        | JobKind::RestoreTest { point }
-        | JobKind::Rollback { point, .. } = self.work
+        if let TaskKind::Takeover { point, .. }
+        | TaskKind::Restore { point, .. }
+        | TaskKind::RestoreTest { point }
+        | TaskKind::Rollback { point, .. } = self.work
         {
             (!self.keeps_volume() && !self.has_sent_last_changes()).then_some(point)
         } else {
@@ -195,20 +196,20 @@ impl Job {
 
     /// The run of a schedule that started this job, if any.
     pub const fn run(&self) -> Option<RunId> {
-        if let JobKind::Copy { run, .. } = self.work { Some(run) } else { None }
+        if let TaskKind::Copy { run, .. } = self.work { Some(run) } else { None }
     }
 
     /// Whether the job creates its virtual server: a create, a clone, a restore or an import.
     pub const fn creates_server(&self) -> bool {
         matches!(
             self.work,
-            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import
+            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } | TaskKind::Import
         )
     }
 
     /// Whether the job is a move or a takeover, which give the server another host.
     pub const fn changes_host(&self) -> bool {
-        matches!(self.work, JobKind::Move { .. } | JobKind::Takeover { .. })
+        matches!(self.work, TaskKind::Move { .. } | TaskKind::Takeover { .. })
     }
 
     /// Whether the job has yet to reach the step that stops its server, or that moves it live.
@@ -219,11 +220,11 @@ impl Job {
     /// Whether only this job may start or stop its virtual server now.
     pub fn controls_start_and_stop(&self) -> bool {
         let is_before_stop =
-            matches!(self.work, JobKind::Move { .. } | JobKind::Rollback { .. } | JobKind::Restart)
+            matches!(self.work, TaskKind::Move { .. } | TaskKind::Rollback { .. } | TaskKind::Restart)
                 && self.is_before_interruption();
         self.creates_server()
-            || self.work == JobKind::Delete
-            || ((self.has_own_epoch() || self.work == JobKind::Restart) && !is_before_stop)
+            || self.work == TaskKind::Delete
+            || ((self.has_own_epoch() || self.work == TaskKind::Restart) && !is_before_stop)
     }
 
     /// Whether the job is waiting for a moment at which its server has no call.
@@ -234,13 +235,13 @@ impl Job {
     /// Whether the job is a takeover that has reached its stop. Its server's lease is not renewed
     /// from then on, so a failed check of the target leaves the server running.
     pub fn ends_lease(&self) -> bool {
-        matches!(self.work, JobKind::Takeover { .. }) && !self.is_before(Step::Stop)
+        matches!(self.work, TaskKind::Takeover { .. }) && !self.is_before(Step::Stop)
     }
 
     /// Whether the job gives its server another volume. Such a job stops the server in a new epoch,
     /// so that no late request can start it on the former volume.
     pub const fn has_own_epoch(&self) -> bool {
-        self.changes_host() || matches!(self.work, JobKind::Rollback { .. })
+        self.changes_host() || matches!(self.work, TaskKind::Rollback { .. })
     }
 
     /// Whether the job is a rollback that may have removed its server's volume. Such a job cannot
@@ -252,7 +253,7 @@ impl Job {
 
     /// The label under which the job keeps its snapshot.
     pub fn label(&self) -> Option<&str> {
-        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } | JobKind::Update { label, .. } =
+        if let TaskKind::Snapshot { label } | TaskKind::Rollback { label, .. } | TaskKind::Update { label, .. } =
             &self.work
         {
             Some(label)
@@ -263,7 +264,7 @@ impl Job {
 
     /// The name of the image that the job adds.
     pub fn image_name(&self) -> Option<&str> {
-        if let JobKind::AddImage { name, .. } = &self.work { Some(name) } else { None }
+        if let TaskKind::AddImage { name, .. } = &self.work { Some(name) } else { None }
     }
 
     /// The id that the job's image gets, if the job adds one.
@@ -273,7 +274,7 @@ impl Job {
 
     /// The added image from which the job creates its server.
     pub const fn source_image(&self) -> Option<ImageId> {
-        if let JobKind::Create { source: Source::Added(image), .. } = self.work { Some(image) } else { None }
+        if let TaskKind::Create { source: Source::Added(image), .. } = self.work { Some(image) } else { None }
     }
 
     /// The job's completed transfers.
@@ -310,7 +311,8 @@ pub struct Run {
     pub waiting: Vec<ServerId>,
     /// The run's copy jobs, in order. In a large cluster a job may be dropped from the state before
     /// its run is.
-    pub jobs: Vec<JobId>,
+    #[serde(rename = "jobs")]
+    pub tasks: Vec<TaskId>,
     /// The totals over the run's ended jobs.
     pub tally: Tally,
     /// When the run ended; `None`: it is still running.
@@ -339,16 +341,16 @@ pub struct Tally {
 }
 
 impl Tally {
-    pub(in crate::decide::compute) fn add(&mut self, job: &Job, ending: &JobOutcome) {
-        if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
+    pub(in crate::decide::compute) fn add(&mut self, task: &Task, ending: &TaskOutcome) {
+        if let Some(Output::Uploaded(bytes)) = task.output_of(Step::Upload) {
             self.uploaded_bytes = self.uploaded_bytes.saturating_add(*bytes);
         }
         match ending {
-            JobOutcome::Completed => self.completed += 1,
-            JobOutcome::Failed(_) => self.failed += 1,
-            JobOutcome::Cancelled(_) => self.cancelled += 1,
+            TaskOutcome::Completed => self.completed += 1,
+            TaskOutcome::Failed(_) => self.failed += 1,
+            TaskOutcome::Cancelled(_) => self.cancelled += 1,
         }
-        for Transfer { rate, .. } in job.transfers() {
+        for Transfer { rate, .. } in task.transfers() {
             let none = Rate { bytes: 0, millis: 0, busy_millis: 0, limiter: Limiter::TooLittleData };
             let sum = self.rate.get_or_insert(none);
             sum.bytes = sum.bytes.saturating_add(rate.bytes);
@@ -411,7 +413,7 @@ impl Run {
 
     /// Whether none of the run's jobs is in progress.
     pub const fn is_idle(&self) -> bool {
-        self.jobs.len() <= self.tally.ended()
+        self.tasks.len() <= self.tally.ended()
     }
 
     pub(super) fn end_if_done(&mut self, at: Timestamp) {
@@ -421,33 +423,33 @@ impl Run {
     }
 }
 
-/// The steps of a job whose log has no `JobPlanned`. These lists are part of the log's format, and
+/// The steps of a job whose log has no `TaskPlanned`. These lists are part of the log's format, and
 /// never change.
-pub(in crate::decide::compute) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+pub(in crate::decide::compute) fn default_steps(work: &TaskKind, at: &PoolRef) -> &'static [Step] {
     use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
     match work {
-        JobKind::MakePool { .. } => &[MakePool],
-        JobKind::ChangePool(_) => &[Step::ChangePool],
-        JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
-        JobKind::Clone { .. } => &[Snapshot, MakeVolume],
-        JobKind::Delete => &[Stop, Wipe],
+        TaskKind::MakePool { .. } => &[MakePool],
+        TaskKind::ChangePool(_) => &[Step::ChangePool],
+        TaskKind::Create { .. } | TaskKind::Restore { .. } => &[MakeVolume],
+        TaskKind::Clone { .. } => &[Snapshot, MakeVolume],
+        TaskKind::Delete => &[Stop, Wipe],
         // A backup into the server's own pool is just a snapshot, so nothing is sent.
-        JobKind::Copy { to, .. } if to == at => &[Snapshot],
-        JobKind::Copy { .. } => &[Snapshot, Send],
-        JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
-        JobKind::Takeover { .. } => &[Stop, MakeVolume],
-        JobKind::RestoreTest { .. } => &[MakeVolume, Try],
-        JobKind::AddImage { .. } => &[Step::Unpack],
-        JobKind::Snapshot { .. } => &[Snapshot],
-        JobKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
-        JobKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
-        JobKind::Restart => &[Stop],
-        JobKind::Update { .. } => {
+        TaskKind::Copy { to, .. } if to == at => &[Snapshot],
+        TaskKind::Copy { .. } => &[Snapshot, Send],
+        TaskKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
+        TaskKind::Takeover { .. } => &[Stop, MakeVolume],
+        TaskKind::RestoreTest { .. } => &[MakeVolume, Try],
+        TaskKind::AddImage { .. } => &[Step::Unpack],
+        TaskKind::Snapshot { .. } => &[Snapshot],
+        TaskKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
+        TaskKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
+        TaskKind::Restart => &[Stop],
+        TaskKind::Update { .. } => {
             &[Step::AwaitIdle, Snapshot, Step::AwaitIdleAgain, Step::RunCommand, Step::AwaitService]
         }
-        JobKind::Stop { .. } => &[Step::AwaitIdle],
-        JobKind::Import => &[Step::Receive],
-        JobKind::AdoptPool(_) => &[Step::AdoptPool],
-        JobKind::Tidy(_) => &[Step::Tidy],
+        TaskKind::Stop { .. } => &[Step::AwaitIdle],
+        TaskKind::Import => &[Step::Receive],
+        TaskKind::AdoptPool(_) => &[Step::AdoptPool],
+        TaskKind::Tidy(_) => &[Step::Tidy],
     }
 }

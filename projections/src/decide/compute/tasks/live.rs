@@ -13,14 +13,14 @@
 
 use engine_protocol::FailureSentence;
 use log_format::event::{
-    ComputeEvent, Condition, EngineKind, Event, JobDeadlineSet, JobOutcome, JobPlanned, JobStepDone, Output,
+    ComputeEvent, Condition, EngineKind, Event, TaskDeadlineSet, TaskOutcome, TaskPlanned, TaskStepDone, Output,
     Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, ServerId};
 
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 /// The steps until the machine has arrived. `is_asked`: the move finds out whether phones reach it.
@@ -39,7 +39,7 @@ fn last_steps(keeps_volume: bool, is_asked: bool) -> Vec<Step> {
     steps
 }
 
-impl Job {
+impl Task {
     /// Whether the job moves a machine while it runs.
     pub fn is_live(&self) -> bool {
         self.steps().contains(&Step::CheckHardware)
@@ -60,8 +60,8 @@ impl Job {
 
 impl Compute {
     /// Whether a live move may be undone without its target, once the lease there has ended.
-    pub fn may_outwait_target(&self, job: &Job) -> bool {
-        job.step() == Some(Step::CheckArrival) && job.work.target().is_some_and(|to| self.has_leases(to.host))
+    pub fn may_outwait_target(&self, task: &Task) -> bool {
+        task.step() == Some(Step::CheckArrival) && task.work.target().is_some_and(|to| self.has_leases(to.host))
     }
 
     /// A move to the host with a server's recovery points leaves one behind. A live move takes no
@@ -81,7 +81,7 @@ impl Compute {
             && !self.loses_point_if_live(server, to)
             && !self.is_moved_by_hook(server)
             && !last_move
-                .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
+                .is_some_and(|task| task.is_live() && matches!(task.end, Some((_, TaskOutcome::Failed(_)))))
     }
 }
 
@@ -102,12 +102,12 @@ impl Rules<'_> {
         }
         let mut events = self.move_server(id, Some(to))?;
         events.retain(
-            |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::JobPlanned(_))),
+            |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::TaskPlanned(_))),
         );
         let is_asked = self.compute.is_asked_around_move(server);
         let mut steps = first_steps(is_asked);
         steps.extend(last_steps(self.compute.is_shared(&server.place), is_asked));
-        events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
+        events.push(TaskPlanned { task: self.new_task_id(), steps, cause: None }.into());
         Ok(events)
     }
 
@@ -120,93 +120,93 @@ impl Rules<'_> {
     ) -> Decided {
         match self.move_live(server.id, to).ok().filter(|_| self.compute.suits_live_move(server, to)) {
             Some(events) => {
-                Ok([events, vec![JobDeadlineSet { job: self.new_job_id(), seconds }.into()]].concat())
+                Ok([events, vec![TaskDeadlineSet { task: self.new_task_id(), seconds }.into()]].concat())
             }
             None => Ok(self.with_wait_for_idle(self.move_server(server.id, Some(to))?, seconds)),
         }
     }
 
     /// Handles a target whose QEMU, processor or pool does not fit the machine.
-    pub(super) fn after_incompatible_target(&self, job: &Job, problem: &Problem) -> Vec<Event> {
+    pub(super) fn after_incompatible_target(&self, task: &Task, problem: &Problem) -> Vec<Event> {
         // A move that was asked to be live has no deadline.
-        if job.deadline.is_some() {
+        if task.deadline.is_some() {
             let with_wait =
                 |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);
             let steps = self
                 .compute
-                .current_steps(&job.work, &job.at, job.server())
+                .current_steps(&task.work, &task.at, task.server())
                 .iter()
                 .flat_map(with_wait)
                 .collect();
-            return vec![JobPlanned { job: job.id, steps, cause: None }.into()];
+            return vec![TaskPlanned { task: task.id, steps, cause: None }.into()];
         }
         let (name, host) =
-            (job.subject.as_ref().map_or("", |subject| &subject.name), self.host_name(job.host()));
+            (task.subject.as_ref().map_or("", |subject| &subject.name), self.host_name(task.host()));
         let detail = FailureSentence::NotLive.with(&[&name, &host, &problem]);
-        self.end(job, JobOutcome::Failed(Problem::new(problem.code, detail)))
+        self.end(task, TaskOutcome::Failed(Problem::new(problem.code, detail)))
     }
 
     /// Handles a report about a step during which the machine may have arrived.
     pub(super) fn record_live_step(
         &self,
-        job: &Job,
+        task: &Task,
         step: Step,
         result: Result<Output, Problem>,
     ) -> Option<Vec<Event>> {
-        let is_target = self.command.origin.host == job.host();
+        let is_target = self.command.origin.host == task.host();
         match (step, result) {
             (_, Ok(Output::Lapsed)) => {
-                self.compute.may_outwait_target(job).then(|| self.step_done_events(job, step, Output::Lapsed))
+                self.compute.may_outwait_target(task).then(|| self.step_done_events(task, step, Output::Lapsed))
             }
             _ if !is_target => None,
             (_, Ok(output @ Output::Arrived(_))) | (Step::CheckArrival, Ok(output @ Output::Done)) => {
-                Some(self.step_done_events(job, step, output))
+                Some(self.step_done_events(task, step, output))
             }
-            (Step::Migrate, Err(problem)) => Some(vec![check_arrival(job, &[], problem)]),
+            (Step::Migrate, Err(problem)) => Some(vec![check_arrival(task, &[], problem)]),
             // The target asks its engine service again, until the other hosts have outwaited it.
             _ => None,
         }
     }
 
     /// Handles a live move whose target does not answer, while the machine may run there.
-    pub(super) fn after_silent_target(&self, job: &Job, problem: Problem) -> Option<Vec<Event>> {
-        if job.step() == Some(Step::Migrate) {
-            return Some(vec![check_arrival(job, &[], problem)]);
+    pub(super) fn after_silent_target(&self, task: &Task, problem: Problem) -> Option<Vec<Event>> {
+        if task.step() == Some(Step::Migrate) {
+            return Some(vec![check_arrival(task, &[], problem)]);
         }
-        let is_removed = self.model.host_is_active(job.host()).is_none();
-        (is_removed && !self.compute.may_outwait_target(job))
-            .then(|| self.end(job, JobOutcome::Failed(problem)))
+        let is_removed = self.model.host_is_active(task.host()).is_none();
+        (is_removed && !self.compute.may_outwait_target(task))
+            .then(|| self.end(task, TaskOutcome::Failed(problem)))
     }
 
     /// Cancels a live move while the machine may run at the target. If it does, the move completes.
-    pub(super) fn cancel_live_move(&self, job: &Job) -> Vec<Event> {
-        if job.step() != Some(Step::Migrate) {
+    pub(super) fn cancel_live_move(&self, task: &Task) -> Vec<Event> {
+        if task.step() != Some(Step::Migrate) {
             return Vec::new();
         }
         let cancelled =
-            JobStepDone { job: job.id, step: Step::Migrate, output: Output::Cancelled(self.actor()) };
+            TaskStepDone { task: task.id, step: Step::Migrate, output: Output::Cancelled(self.actor()) };
         let cause = Problem::new(ProblemCode::EngineFailed, "the task was cancelled");
-        vec![cancelled.into(), check_arrival(job, &[Step::Migrate], cause)]
+        vec![cancelled.into(), check_arrival(task, &[Step::Migrate], cause)]
     }
 
     /// How a live move ends whose machine has not arrived; `None`: the job goes on.
-    pub(super) fn outcome_without_arrival(&self, job: &Job) -> Option<JobOutcome> {
-        job.output_of(Step::CheckArrival).filter(|_| job.arrival().is_none())?;
-        if let Some(Output::Cancelled(by)) = job.output_of(Step::Migrate) {
-            return Some(JobOutcome::Cancelled(by.clone()));
+    pub(super) fn outcome_without_arrival(&self, task: &Task) -> Option<TaskOutcome> {
+        task.output_of(Step::CheckArrival).filter(|_| task.arrival().is_none())?;
+        if let Some(Output::Cancelled(by)) = task.output_of(Step::Migrate) {
+            return Some(TaskOutcome::Cancelled(by.clone()));
         }
         let (cause, name, source) =
-            (job.cause.as_ref()?, &job.subject.as_ref()?.name, self.host_name(job.at.host));
-        Some(JobOutcome::Failed(Problem::new(
+            (task.cause.as_ref()?, &task.subject.as_ref()?.name, self.host_name(task.at.host));
+        Some(TaskOutcome::Failed(Problem::new(
             cause.code,
             format!("the live move has failed, so {name} goes on at {source}: {cause}"),
         )))
     }
 }
 
-fn check_arrival(job: &Job, also_done: &[Step], cause: Problem) -> Event {
-    let done = job.done.iter().map(|done| done.step).chain(also_done.iter().copied());
-    let is_asked = job.steps().contains(&Step::AwaitService);
-    let steps = done.chain([Step::CheckArrival]).chain(last_steps(job.keeps_volume(), is_asked)).collect();
-    JobPlanned { job: job.id, steps, cause: Some(cause) }.into()
+fn check_arrival(task: &Task, also_done: &[Step], cause: Problem) -> Event {
+    let done = task.done.iter().map(|done| done.step).chain(also_done.iter().copied());
+    let is_asked = task.steps().contains(&Step::AwaitService);
+    let steps = done.chain([Step::CheckArrival]).chain(last_steps(task.keeps_volume(), is_asked)).collect();
+    TaskPlanned { task: task.id, steps, cause: Some(cause) }.into()
 }

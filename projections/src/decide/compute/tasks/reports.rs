@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use engine_protocol::VOLUME_IN_THE_WAY;
 use log_format::event::{
-    Condition, Event, HostCapabilities, HostCapabilitiesReported, JobHandedOver, JobKind, JobOutcome, JobStepDone,
-    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, ServerObserved,
+    Condition, Event, HostCapabilities, HostCapabilitiesReported, TaskHandedOver, TaskKind, TaskOutcome, TaskStepDone,
+    TaskStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, ServerObserved,
 };
 use log_format::ids::{Epoch, HostId, ServerId};
 
@@ -15,7 +15,7 @@ use crate::decide::compute::copies::snapshots::failed_rollback;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::job::{Job, StepResult};
+use crate::decide::compute::state::task::{Task, StepResult};
 
 /// How often a step is retried after a transient failure.
 const RETRIES: u8 = 3;
@@ -28,10 +28,10 @@ impl Rules<'_> {
         match report {
             Report::Capabilities(capabilities, lease_seconds) => self.record_capabilities(capabilities, lease_seconds),
             Report::Condition { server, generation, condition } => self.record_condition(server, generation, condition),
-            Report::Step { job, step, failures, result } => {
-                let job =
-                    self.compute.job(job).filter(|job| job.step() == Some(step) && job.failures == failures);
-                job.and_then(|job| self.record_step_result(job, step, result))
+            Report::Step { task, step, failures, result } => {
+                let task =
+                    self.compute.task(task).filter(|task| task.step() == Some(step) && task.failures == failures);
+                task.and_then(|task| self.record_step_result(task, step, result))
             }
             Report::Cleared { leftover, is_kept } => self.record_leftover_removed(leftover, is_kept),
             Report::Bridges(seen) => Some(self.observe_bridges(seen)),
@@ -44,19 +44,19 @@ impl Rules<'_> {
             Report::LeasePolicy(replaced, policy) => self.set_lease_policy(replaced, policy),
             Report::Waive(servers) => Some(self.waive_leases(&servers)),
             Report::Leased(servers) => Some(self.end_waivers(&servers)),
-            Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
+            Report::Lapsed(task) => self.compute.task(task).and_then(|task| self.record_lapse(task)),
             Report::FailOver(server) => self.fail_over(server),
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
             Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
             Report::Encryption(seen) => self.record_encryption(seen),
             Report::CallBaseline(server, baseline) => self.record_baseline(server, *baseline),
-            Report::TestCall { server, occasion, job, call } => self.record_test_call(server, occasion, job, call),
+            Report::TestCall { server, occasion, task, call } => self.record_test_call(server, occasion, task, call),
             Report::Fraud(server) => self.stop_fraud(server),
             Report::Dialling(server, dialling) => self.record_dialling(server, *dialling),
             Report::TollStop(server, stop) => self.stop_burst(server, *stop),
             Report::Fencing(report) => self.record_fencing(report),
-            Report::PhonesBack(job, count) => self.record_phones_back(job, count),
+            Report::PhonesBack(task, count) => self.record_phones_back(task, count),
             Report::Serves(server, report) => self.record_service(server, report),
             Report::Mounted(dataset, is_remote) => self.record_mount(dataset, is_remote),
             Report::PublicAddresses(addresses, in_use) => self.record_public_addresses(addresses, in_use),
@@ -69,12 +69,12 @@ impl Rules<'_> {
             Report::LastCopies => Some(self.copy_last_writes()),
             Report::Due => self
                 .compute
-                .open_jobs()
-                .find_map(|job| {
-                    self.cancel_needless_job(job)
-                        .or_else(|| self.go_on_without_source(job))
-                        .or_else(|| self.hand_over_or_end_stuck_job(job))
-                        .or_else(|| self.end_overdue_wait(job))
+                .open_tasks()
+                .find_map(|task| {
+                    self.cancel_needless_task(task)
+                        .or_else(|| self.go_on_without_source(task))
+                        .or_else(|| self.hand_over_or_end_stuck_task(task))
+                        .or_else(|| self.end_overdue_wait(task))
                 })
                 .or_else(|| self.drop_routines())
                 .or_else(|| self.begin_stages())
@@ -121,107 +121,107 @@ impl Rules<'_> {
 
     fn record_step_result(
         &self,
-        job: &Job,
+        task: &Task,
         step: Step,
         result: Result<Output, Problem>,
     ) -> Option<Vec<Event>> {
         let reporter = self.command.origin.host;
-        if let Some(cancelled) = self.cancel_needless_job(job) {
+        if let Some(cancelled) = self.cancel_needless_task(task) {
             return Some(cancelled);
         }
         // Its host repeats the step after the failover. A command cannot be repeated.
-        if self.compute.waits_for_failover(job) && step != Step::RunCommand {
+        if self.compute.waits_for_failover(task) && step != Step::RunCommand {
             return None;
         }
-        if job.may_have_arrived() {
-            return self.record_live_step(job, step, result);
+        if task.may_have_arrived() {
+            return self.record_live_step(task, step, result);
         }
         if result == Ok(Output::Lapsed) {
             return self
-                .record_lapse(job)
-                .filter(|_| job.work.target().is_some_and(|to| to.host == reporter));
+                .record_lapse(task)
+                .filter(|_| task.work.target().is_some_and(|to| to.host == reporter));
         }
         // The kernel unplugs a server that its engine service fails to stop, so the takeover waits
         // for the end of the lease instead.
-        let outwaits = self.compute.may_lapse(job) && self.compute.leases_of(job.at.host).policy.unplugs;
-        if reporter != job.host() || self.removed_target(job).is_some() || (outwaits && result.is_err()) {
+        let outwaits = self.compute.may_lapse(task) && self.compute.leases_of(task.at.host).policy.unplugs;
+        if reporter != task.host() || self.removed_target(task).is_some() || (outwaits && result.is_err()) {
             return None;
         }
         if let Err(problem) = &result
             && problem.detail.contains(VOLUME_IN_THE_WAY)
             && matches!(step, Step::CheckTarget | Step::RecheckTarget)
-            && job.failures < RETRIES
+            && task.failures < RETRIES
         {
-            return self.make_way(job, step, problem.clone());
+            return self.make_way(task, step, problem.clone());
         }
-        Some(match result.and_then(|output| self.within_quota(job, output)) {
-            Ok(output) => self.step_done_events(job, step, output),
+        Some(match result.and_then(|output| self.within_quota(task, output)) {
+            Ok(output) => self.step_done_events(task, step, output),
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
-                let may_pass = is_transient(code) || self.compute.is_overtaken_by_failover(job, code);
-                match job.failures < RETRIES && may_pass && step != Step::RunCommand {
-                    true => vec![JobStepFailed { job: job.id, step, problem }.into()],
+                let may_pass = is_transient(code) || self.compute.is_overtaken_by_failover(task, code);
+                match task.failures < RETRIES && may_pass && step != Step::RunCommand {
+                    true => vec![TaskStepFailed { task: task.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
-                    false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
-                    false if step == Step::Snapshot && job.keeps_deleted() => {
-                        self.after_failed_keeping(job, &problem)
+                    false if step == Step::Wipe => self.end(task, TaskOutcome::Completed),
+                    false if step == Step::Snapshot && task.keeps_deleted() => {
+                        self.after_failed_keeping(task, &problem)
                     }
                     false if step == Step::CheckHardware && !is_transient(problem.code) => {
-                        self.after_incompatible_target(job, &problem)
+                        self.after_incompatible_target(task, &problem)
                     }
-                    false if matches!(step, Step::RunCommand | Step::AwaitService) && !job.has_switched() => {
-                        self.give_update_up(job, problem)
+                    false if matches!(step, Step::RunCommand | Step::AwaitService) && !task.has_switched() => {
+                        self.give_update_up(task, problem)
                     }
-                    false if job.has_switched() => self.after_failed_start(job, problem),
-                    false => self.after_failed_step(job, problem),
+                    false if task.has_switched() => self.after_failed_start(task, problem),
+                    false => self.after_failed_step(task, problem),
                 }
             }
         })
     }
 
     /// The target of a job is fit, but has an old volume of the server. That is left behind first.
-    fn make_way(&self, job: &Job, step: Step, problem: Problem) -> Option<Vec<Event>> {
-        let Some(to) = job.work.target().filter(|to| to.host != job.at.host) else {
-            return Some(self.step_done_events(job, step, Output::Done));
+    fn make_way(&self, task: &Task, step: Step, problem: Problem) -> Option<Vec<Event>> {
+        let Some(to) = task.work.target().filter(|to| to.host != task.at.host) else {
+            return Some(self.step_done_events(task, step, Output::Done));
         };
         #[cfg(bug = "old_volume_fails_failover")]
         if log_format::planted::is_on("old_volume_fails_failover") {
-            return Some(self.after_failed_step(job, problem));
+            return Some(self.after_failed_step(task, problem));
         }
         // The target refuses the epoch of a wipe from then on, and the job needs its own.
-        let earlier = Epoch::new(job.epoch.get().saturating_sub(1));
-        let failed = JobStepFailed { job: job.id, step, problem };
-        Some([vec![failed.into()], self.set_aside(to, job.server()?, earlier)].concat())
+        let earlier = Epoch::new(task.epoch.get().saturating_sub(1));
+        let failed = TaskStepFailed { task: task.id, step, problem };
+        Some([vec![failed.into()], self.set_aside(to, task.server()?, earlier)].concat())
     }
 
     /// Cancels the copy of a server that a site has turned out to run, a failover whose source or
     /// uplink is back, a full copy whose former target is back, a tidying for which a restore
     /// waits, and an update's wait for a server that was switched off.
-    fn cancel_needless_job(&self, job: &Job) -> Option<Vec<Event>> {
-        ((job.run().is_some() && self.compute.has_outdated_volume(job.server()?))
-            || self.compute.is_source_back(job)
-            || self.compute.is_uplink_back(job)
-            || self.compute.is_needless_copy(job) == Some(true)
-            || self.compute.holds_up_restore(job)
-            || self.compute.awaits_stopped_server(job))
-        .then(|| self.end(job, JobOutcome::Cancelled(self.actor())))
+    fn cancel_needless_task(&self, task: &Task) -> Option<Vec<Event>> {
+        ((task.run().is_some() && self.compute.has_outdated_volume(task.server()?))
+            || self.compute.is_source_back(task)
+            || self.compute.is_uplink_back(task)
+            || self.compute.is_needless_copy(task) == Some(true)
+            || self.compute.holds_up_restore(task)
+            || self.compute.awaits_stopped_server(task))
+        .then(|| self.end(task, TaskOutcome::Cancelled(self.actor())))
     }
 
-    fn record_lapse(&self, job: &Job) -> Option<Vec<Event>> {
-        let has_lapsed = self.compute.may_lapse(job) && self.removed_target(job).is_none();
+    fn record_lapse(&self, task: &Task) -> Option<Vec<Event>> {
+        let has_lapsed = self.compute.may_lapse(task) && self.removed_target(task).is_none();
         has_lapsed.then(|| {
-            self.cancel_needless_job(job)
-                .unwrap_or_else(|| self.step_done_events(job, Step::Stop, Output::Lapsed))
+            self.cancel_needless_task(task)
+                .unwrap_or_else(|| self.step_done_events(task, Step::Stop, Output::Lapsed))
         })
     }
 
-    pub(super) fn step_done_events(&self, job: &Job, step: Step, output: Output) -> Vec<Event> {
-        let mut done = job.clone();
+    pub(super) fn step_done_events(&self, task: &Task, step: Step, output: Output) -> Vec<Event> {
+        let mut done = task.clone();
         done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
-        let size = self.size_event(job, &output);
-        let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
-        events.extend(self.keep_labelled_snapshot(job, step).into_iter().chain(size));
-        events.extend(self.end_waiting_jobs(job, step));
+        let size = self.size_event(task, &output);
+        let mut events = vec![TaskStepDone { task: task.id, step, output }.into()];
+        events.extend(self.keep_labelled_snapshot(task, step).into_iter().chain(size));
+        events.extend(self.end_waiting_tasks(task, step));
         match self.outcome_after_step(&done, step) {
             Some(ending) => events.extend(self.end(&done, ending)),
             None => events.extend(
@@ -233,32 +233,32 @@ impl Rules<'_> {
     }
 
     /// Ends a job whose step has failed for good. A rollback may instead go on with other steps.
-    fn after_failed_step(&self, job: &Job, problem: Problem) -> Vec<Event> {
-        if let Some(planned) = self.replan_rollback(job, &problem) {
+    fn after_failed_step(&self, task: &Task, problem: Problem) -> Vec<Event> {
+        if let Some(planned) = self.replan_rollback(task, &problem) {
             return vec![planned];
         }
-        if let Some(events) = self.after_failed_sending(job, &problem) {
+        if let Some(events) = self.after_failed_sending(task, &problem) {
             return events;
         }
-        let ending = failed_rollback(job, Err(&problem));
-        self.end(job, ending.unwrap_or_else(|| JobOutcome::Failed(self.explain_target_problem(job, problem))))
+        let ending = failed_rollback(task, Err(&problem));
+        self.end(task, ending.unwrap_or_else(|| TaskOutcome::Failed(self.explain_target_problem(task, problem))))
     }
 
     /// How a job ends now that this step is done; `None`: it goes on.
-    fn outcome_after_step(&self, job: &Job, step: Step) -> Option<JobOutcome> {
+    fn outcome_after_step(&self, task: &Task, step: Step) -> Option<TaskOutcome> {
         let problem = self
-            .missing_sip_answer(job)
-            .or_else(|| self.reason_to_undo_move(job, step))
-            .or_else(|| self.reason_to_end_update(job, step));
+            .missing_sip_answer(task)
+            .or_else(|| self.reason_to_undo_move(task, step))
+            .or_else(|| self.reason_to_end_update(task, step));
         problem
-            .map(JobOutcome::Failed)
-            .or_else(|| failed_rollback(job, Ok(())))
-            .or_else(|| self.outcome_without_arrival(job))
-            .or(job.step().is_none().then_some(JobOutcome::Completed))
+            .map(TaskOutcome::Failed)
+            .or_else(|| failed_rollback(task, Ok(())))
+            .or_else(|| self.outcome_without_arrival(task))
+            .or(task.step().is_none().then_some(TaskOutcome::Completed))
     }
 
     fn record_leftover_removed(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
-        let job = *self
+        let task = *self
             .compute
             .leftovers
             .get(&leftover)
@@ -269,12 +269,12 @@ impl Rules<'_> {
             if let LeftoverKind::Diverged(epoch, _) = leftover.remains {
                 rest.push(LeftoverKind::Volume(epoch));
             }
-            match self.keep_left_behind(&leftover, id, job).filter(|_| is_kept) {
+            match self.keep_left_behind(&leftover, id, task).filter(|_| is_kept) {
                 Some(kept) => events.push(kept),
                 None => rest.push(LeftoverKind::Snapshot(id)),
             }
             events.extend(self.mark_for_removal(
-                job,
+                task,
                 rest.into_iter().map(|remains| Leftover { remains, ..leftover.clone() }).collect(),
             ));
         }
@@ -282,81 +282,81 @@ impl Rules<'_> {
     }
 
     /// The target host of a job, if that host has been removed from the cluster.
-    fn removed_target(&self, job: &Job) -> Option<HostId> {
-        job.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
+    fn removed_target(&self, task: &Task) -> Option<HostId> {
+        task.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
     }
 
     /// Why a job cannot continue: a host that it needs has not answered for too long.
-    fn reason_job_is_stuck(&self, job: &Job) -> Option<Problem> {
+    fn reason_task_is_stuck(&self, task: &Task) -> Option<Problem> {
         // Its source fell silent after the takeover was accepted, and has no lease to wait for.
-        if job.ends_lease()
-            && job.step() == Some(Step::Stop)
-            && job.failures == 0
-            && !self.compute.may_lapse(job)
-            && self.silent_since(job.at.host).is_some()
+        if task.ends_lease()
+            && task.step() == Some(Step::Stop)
+            && task.failures == 0
+            && !self.compute.may_lapse(task)
+            && self.silent_since(task.at.host).is_some()
         {
-            let detail = self.advice_to_force(job.at.host, &job.subject.as_ref()?.name);
+            let detail = self.advice_to_force(task.at.host, &task.subject.as_ref()?.name);
             return Some(Problem::new(ProblemCode::HostInactive, detail));
         }
-        if self.compute.claims_due_by(job).is_some_and(|end| end <= self.now.log) {
+        if self.compute.claims_due_by(task).is_some_and(|end| end <= self.now.log) {
             let detail = format!(
                 "host {} cannot claim the server, since the gateway or its fence agent does not answer; {}",
-                self.host_name(job.work.target()?.host),
+                self.host_name(task.work.target()?.host),
                 "if the source is off, add --force --i-know-the-source-is-off"
             );
             return Some(Problem::new(ProblemCode::TargetUnreachable, detail));
         }
-        let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
+        let (to, doer) = match task.work.target().filter(|_| matches!(task.work, TaskKind::Takeover { .. })) {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.
-            Some(to) => (Some(to.host), (0 < job.failures).then(|| job.host())),
-            None => (self.removed_target(job), Some(job.host())),
+            Some(to) => (Some(to.host), (0 < task.failures).then(|| task.host())),
+            None => (self.removed_target(task), Some(task.host())),
         };
         let is_long_ago = |since| INACTIVE_HOST_TIMEOUT <= self.now.log.since(since);
-        let awaited = self.compute.host_with_blocking_leftover(job);
+        let awaited = self.compute.host_with_blocking_leftover(task);
         let mut needed = [to, doer, awaited].into_iter().flatten();
         if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
             return Some(self.host_inactive_problem(lost));
         }
-        let host = awaited.filter(|_| is_long_ago(job.started_at))?;
+        let host = awaited.filter(|_| is_long_ago(task.started_at))?;
         let missing = self.compute.capabilities_of(host).err()?;
         Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &missing)))
     }
 
     /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.
-    fn hand_over_or_end_stuck_job(&self, job: &Job) -> Option<Vec<Event>> {
+    fn hand_over_or_end_stuck_task(&self, task: &Task) -> Option<Vec<Event>> {
         // The server may have no volume now, so the job waits for its host while that is a member.
-        if job.is_replacing_volume() && self.model.host_is_active(job.at.host).is_some() {
+        if task.is_replacing_volume() && self.model.host_is_active(task.at.host).is_some() {
             return None;
         }
-        let problem = self.reason_job_is_stuck(job)?;
-        if job.may_have_arrived() {
-            return self.after_silent_target(job, problem);
+        let problem = self.reason_task_is_stuck(task)?;
+        if task.may_have_arrived() {
+            return self.after_silent_target(task, problem);
         }
         // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
         // later epoch, they would refuse that removal.
         let is_clean = |host| {
             let mut left = self.compute.leftovers.keys();
-            !left.any(|leftover| (Some(leftover.server), leftover.place.host) == (job.server(), host))
+            !left.any(|leftover| (Some(leftover.server), leftover.place.host) == (task.server(), host))
         };
-        if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
+        if let (TaskKind::Create { source, may_move: true, .. }, Some(profile)) = (&task.work, &task.profile)
             && let Some(to) =
                 self.place_anywhere(Requirements { source: Some(source), ..Requirements::with_capacity(profile) }, is_clean)
             && !self.compute.is_shared(&to)
         {
             let volume =
-                Leftover { place: job.at.clone(), server: job.server()?, remains: LeftoverKind::Volume(job.epoch) };
+                Leftover { place: task.at.clone(), server: task.server()?, remains: LeftoverKind::Volume(task.epoch) };
             return Some(
                 [
-                    vec![JobHandedOver { job: job.id, to }.into()],
-                    self.mark_for_removal(Some(job.id), vec![volume]),
+                    vec![TaskHandedOver { task: task.id, to }.into()],
+                    self.mark_for_removal(Some(task.id), vec![volume]),
                 ]
                 .concat(),
             );
         }
         // A move is not rolled back once the target owns the server, which may be running there.
-        let has_no_way_back = job.work == JobKind::Delete || job.has_switched();
-        Some(self.end(job, if has_no_way_back { JobOutcome::Completed } else { JobOutcome::Failed(problem) }))
+        let has_no_way_back = task.work == TaskKind::Delete || task.has_switched();
+        Some(self.end(task, if has_no_way_back { TaskOutcome::Completed } else { TaskOutcome::Failed(problem) }))
     }
 
     pub(in crate::decide::compute) fn host_inactive_problem(&self, host: HostId) -> Problem {

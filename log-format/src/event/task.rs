@@ -8,7 +8,7 @@ use super::{
     Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop,
     StoreKind, Subject, Transfer,
 };
-use crate::ids::{BatchId, Epoch, ImageId, JobId, RecoveryPointId, RunId, ServerId};
+use crate::ids::{BatchId, Epoch, ImageId, TaskId, RecoveryPointId, RunId, ServerId};
 
 /// What a new virtual server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,8 @@ pub enum Source {
 
 /// The work of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum JobKind {
+#[serde(rename = "JobKind")]
+pub enum TaskKind {
     /// Make a pool.
     MakePool {
         /// The new pool's storage technology.
@@ -155,7 +156,7 @@ pub enum PoolChange {
     },
 }
 
-impl JobKind {
+impl TaskKind {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -198,65 +199,66 @@ impl JobKind {
 /// A job began. A move or a takeover also raises its server's epoch, the counter of changes of
 /// host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobStarted {
+pub struct TaskStarted {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The virtual server that the job works on; `None` if it works on a pool or an image.
     pub subject: Option<Subject>,
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
     /// What the job does.
-    pub work: JobKind,
+    pub work: TaskKind,
     /// The user or component that requested the job.
     pub by: Actor,
 }
 
-impl JobStarted {
+impl TaskStarted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { job, subject, at, work, by } = self;
-        out.word("job", job);
+        let Self { task, subject, at, work, by } = self;
+        out.word("job", task);
         out.word("work", work.name());
         subject.iter().for_each(|subject| subject.list_fields(out));
         at.list_fields(out);
         work.target().iter().for_each(|to| out.word("to", to.host));
-        if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::RestoreTest { point } =
+        if let TaskKind::Takeover { point, .. } | TaskKind::Restore { point, .. } | TaskKind::RestoreTest { point } =
             work
         {
             out.word("point", point);
         }
-        if let JobKind::Takeover { is_forced, reason, .. } = work {
+        if let TaskKind::Takeover { is_forced, reason, .. } = work {
             out.word("forced", is_forced);
             out.string("reason", reason);
         }
-        if let JobKind::AddImage { name, source, offer } = work {
+        if let TaskKind::AddImage { name, source, offer } = work {
             out.string("image", name);
             out.string("source", source);
             offer.list_fields(out);
         }
-        if let JobKind::Rollback { point, from, .. } = work {
+        if let TaskKind::Rollback { point, from, .. } = work {
             out.word("point", point);
             out.word("from", from.host);
         }
-        if let JobKind::ChangePool(PoolChange::Grow(bytes)) = work {
+        if let TaskKind::ChangePool(PoolChange::Grow(bytes)) = work {
             out.word("bytes", bytes);
         }
-        if let JobKind::ChangePool(PoolChange::Replace { old, new }) = work {
+        if let TaskKind::ChangePool(PoolChange::Replace { old, new }) = work {
             out.string("old", old);
             out.string("new", new);
         }
-        if let JobKind::Stop { grace_seconds } = work {
+        if let TaskKind::Stop { grace_seconds } = work {
             out.word("grace_seconds", grace_seconds);
         }
-        if let JobKind::AdoptPool(path) = work {
+        if let TaskKind::AdoptPool(path) = work {
             out.string("path", path);
         }
-        if let JobKind::Tidy(dataset) = work {
+        if let TaskKind::Tidy(dataset) = work {
             out.string("dataset", dataset);
         }
-        if let JobKind::Update { batch, .. } = work {
+        if let TaskKind::Update { batch, .. } = work {
             out.word("batch", batch);
         }
-        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } | JobKind::Update { label, .. } =
+        if let TaskKind::Snapshot { label } | TaskKind::Rollback { label, .. } | TaskKind::Update { label, .. } =
             work
         {
             out.string("label", label);
@@ -351,9 +353,10 @@ named! {
 
 /// Sets the steps of a job, replacing the default steps for its kind of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobPlanned {
+pub struct TaskPlanned {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// All steps of the job, including those already done.
     pub steps: Vec<Step>,
     /// The failure that makes the job roll back. The job then gets a new epoch, so that the failed
@@ -361,10 +364,10 @@ pub struct JobPlanned {
     pub cause: Option<Problem>,
 }
 
-impl JobPlanned {
+impl TaskPlanned {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { job, steps, cause } = self;
-        out.word("job", job);
+        let Self { task, steps, cause } = self;
+        out.word("job", task);
         out.list("steps", steps.iter().map(|step| step.name()));
         cause.iter().for_each(|cause| cause.list_fields(out));
     }
@@ -419,19 +422,20 @@ impl Output {
 
 /// A step is done.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobStepDone {
+pub struct TaskStepDone {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The step.
     pub step: Step,
     /// The step's result.
     pub output: Output,
 }
 
-impl JobStepDone {
+impl TaskStepDone {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { job, step, output } = self;
-        out.word("job", job);
+        let Self { task, step, output } = self;
+        out.word("job", task);
         out.word("step", step.name());
         match output {
             Output::Done => {}
@@ -462,19 +466,20 @@ impl JobStepDone {
 
 /// An attempt at a step failed, and another one follows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobStepFailed {
+pub struct TaskStepFailed {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The step.
     pub step: Step,
     /// Why the attempt failed.
     pub problem: Problem,
 }
 
-impl JobStepFailed {
+impl TaskStepFailed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { job, step, problem } = self;
-        out.word("job", job);
+        let Self { task, step, problem } = self;
+        out.word("job", task);
         out.word("step", step.name());
         problem.list_fields(out);
     }
@@ -482,23 +487,25 @@ impl JobStepFailed {
 
 /// A job that creates a virtual server was handed to another host, under a new epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobHandedOver {
+pub struct TaskHandedOver {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The host and pool in which the server is now created.
     pub to: PoolRef,
 }
 
-impl JobHandedOver {
+impl TaskHandedOver {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        out.word("job", self.job);
+        out.word("job", self.task);
         self.to.list_fields(out);
     }
 }
 
 /// How a job ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum JobOutcome {
+#[serde(rename = "JobOutcome")]
+pub enum TaskOutcome {
     /// The job finished all its work.
     Completed,
     /// The job failed with this problem and was rolled back.
@@ -507,7 +514,7 @@ pub enum JobOutcome {
     Cancelled(Actor),
 }
 
-impl JobOutcome {
+impl TaskOutcome {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -520,25 +527,26 @@ impl JobOutcome {
 
 /// A job ended. Other events in the same log entry record the consequences.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JobEnded {
+pub struct TaskEnded {
     /// The job.
-    pub job: JobId,
+    #[serde(rename = "job")]
+    pub task: TaskId,
     /// The virtual server that the job worked on; `None` if the job was to create a pool.
     pub subject: Option<Subject>,
     /// Whether the job completed, failed or was cancelled.
-    pub ending: JobOutcome,
+    pub ending: TaskOutcome,
 }
 
-impl JobEnded {
+impl TaskEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { job, subject, ending } = self;
-        out.word("job", job);
+        let Self { task, subject, ending } = self;
+        out.word("job", task);
         subject.iter().for_each(|subject| subject.list_fields(out));
         out.word("ending", ending.name());
         match ending {
-            JobOutcome::Completed => {}
-            JobOutcome::Failed(problem) => problem.list_fields(out),
-            JobOutcome::Cancelled(by) => out.actor(by),
+            TaskOutcome::Completed => {}
+            TaskOutcome::Failed(problem) => problem.list_fields(out),
+            TaskOutcome::Cancelled(by) => out.actor(by),
         }
     }
 }
@@ -605,7 +613,8 @@ impl Leftover {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftoversNoted {
     /// The job that left the data behind, if any.
-    pub job: Option<JobId>,
+    #[serde(rename = "job")]
+    pub task: Option<TaskId>,
     /// The volumes and snapshots to remove, at most [`Self::MAX`].
     pub leftovers: Vec<Leftover>,
 }
@@ -615,7 +624,7 @@ impl LeftoversNoted {
     pub const MAX: usize = 400;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.job.iter().for_each(|job| out.word("job", job));
+        self.task.iter().for_each(|task| out.word("job", task));
         self.leftovers.iter().for_each(|leftover| leftover.list_fields(out));
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    BatchAction, BatchAdvanced, BatchCancelled, BatchOrdered, BatchWork, Condition, Event, JobOutcome, Kind,
+    BatchAction, BatchAdvanced, BatchCancelled, BatchOrdered, BatchWork, Condition, Event, TaskOutcome, Kind,
     Privilege, Problem, ProblemCode, BatchItem, BatchItemState,
 };
 use log_format::ids::{BatchId, RunId, ServerId};
@@ -13,7 +13,7 @@ use super::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::command::{BatchCommand, IdleWork};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::batches::Batch;
-use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, ServerPhase};
 use crate::decide::compute::values::check_range;
 use crate::decide::{Caller, Command, Refused, Rights, SYSTEM};
@@ -47,15 +47,15 @@ const fn privilege_for(action: BatchAction) -> Privilege {
 
 fn refused_item(server: ServerId, why: &Refused) -> BatchItem {
     let detail = why.to_string().chars().take(MAX_REFUSAL_CHARACTERS).collect();
-    BatchItem { server, job: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
+    BatchItem { server, task: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
 }
 
 /// `None` while the job is at work.
-pub(super) fn end_of(job: &Job) -> Option<BatchItemState> {
-    Some(match &job.end.as_ref()?.1 {
-        JobOutcome::Completed => BatchItemState::Done,
-        JobOutcome::Failed(problem) => BatchItemState::Failed(problem.clone()),
-        JobOutcome::Cancelled(_) => BatchItemState::Cancelled,
+pub(super) fn end_of(task: &Task) -> Option<BatchItemState> {
+    Some(match &task.end.as_ref()?.1 {
+        TaskOutcome::Completed => BatchItemState::Done,
+        TaskOutcome::Failed(problem) => BatchItemState::Failed(problem.clone()),
+        TaskOutcome::Cancelled(_) => BatchItemState::Cancelled,
     })
 }
 
@@ -74,11 +74,11 @@ impl Compute {
     fn end_of_copies(&self, server: ServerId, runs: &[RunId]) -> Option<BatchItem> {
         let end_in = |id: &RunId| {
             let run = self.run(*id).map(|(_, run)| run);
-            let mut jobs = run.iter().flat_map(|run| &run.jobs).filter_map(|id| self.job(*id));
-            match jobs.find(|job| job.server() == Some(server)) {
-                Some(job) => Some(BatchItem { server, job: Some(job.id), state: end_of(job)? }),
+            let mut tasks = run.iter().flat_map(|run| &run.tasks).filter_map(|id| self.task(*id));
+            match tasks.find(|task| task.server() == Some(server)) {
+                Some(task) => Some(BatchItem { server, task: Some(task.id), state: end_of(task)? }),
                 None if run.is_some_and(|run| run.waiting.contains(&server)) => None,
-                None => Some(BatchItem { server, job: None, state: BatchItemState::Cancelled }),
+                None => Some(BatchItem { server, task: None, state: BatchItemState::Cancelled }),
             }
         };
         let ends: Vec<BatchItem> = runs.iter().map(end_in).collect::<Option<_>>()?;
@@ -197,10 +197,10 @@ impl Rules<'_> {
     fn next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
         let (work, server) = (batch.order.work, batch.waiting().next()?);
         if batch.overruled.contains(&server) {
-            return Some((Vec::new(), vec![BatchItem { server, job: None, state: BatchItemState::Cancelled }]));
+            return Some((Vec::new(), vec![BatchItem { server, task: None, state: BatchItemState::Cancelled }]));
         }
         let is_busy =
-            |item: &&BatchItem| !item.job.and_then(|id| self.compute.job(id)).is_some_and(Job::awaits_idle);
+            |item: &&BatchItem| !item.task.and_then(|id| self.compute.task(id)).is_some_and(Task::awaits_idle);
         let most = if work.action == BatchAction::Move { MAX_MOVING_ITEMS } else { MAX_POWER_ITEMS };
         (batch.running().count() < batch.most_items() && batch.running().filter(is_busy).count() < most)
             .then_some(())?;
@@ -216,10 +216,10 @@ impl Rules<'_> {
         };
         match begun.and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events)) {
             Ok(events) => {
-                let job =
-                    events.iter().any(|event| event.kind() == Kind::JobStarted).then(|| self.new_job_id());
+                let task =
+                    events.iter().any(|event| event.kind() == Kind::TaskStarted).then(|| self.new_task_id());
                 let state = if events.is_empty() { BatchItemState::Done } else { BatchItemState::Running(Vec::new()) };
-                Some((events, vec![BatchItem { server, job, state }]))
+                Some((events, vec![BatchItem { server, task, state }]))
             }
             // The cluster or the customer has all tasks that it may have, until one ends.
             Err(Refused::Full(..) | Refused::Conflict("quota_exceeded", _))
@@ -255,7 +255,7 @@ impl Rules<'_> {
                 Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
                 Ok(plans) => {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
-                    items.push(BatchItem { server, job: None, state: BatchItemState::Running(runs) });
+                    items.push(BatchItem { server, task: None, state: BatchItemState::Running(runs) });
                     for plan in plans {
                         by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server);
                     }
@@ -277,7 +277,7 @@ impl Rules<'_> {
         {
             return self.compute.end_of_copies(item.server, runs);
         }
-        let mut state = item.job.and_then(|id| self.compute.job(id)).map_or(Some(BatchItemState::Done), end_of)?;
+        let mut state = item.task.and_then(|id| self.compute.task(id)).map_or(Some(BatchItemState::Done), end_of)?;
         if state == BatchItemState::Done && action != BatchAction::Move {
             state = self.end_of_power(item.server, action != BatchAction::Stop)?;
         }

@@ -3,85 +3,85 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use log_format::event::{
-    Actor, FailoverPolicy, Feature, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, LeftoverKind,
+    Actor, FailoverPolicy, Feature, TaskEnded, TaskKind, TaskOutcome, TaskPlanned, TaskStarted, LeftoverKind,
     LeftoversNoted, RunClaimed, Schedule,
 };
-use log_format::ids::{CommandId, Epoch, JobId, RunId, ServerId};
+use log_format::ids::{CommandId, Epoch, TaskId, RunId, ServerId};
 use log_format::time::Timestamp;
 
-use super::job::{Job, Run, Tally};
+use super::task::{Task, Run, Tally};
 use super::{Compute, ScheduleState};
 
 /// The most ended jobs that the state keeps. The log has all of them.
-const MAX_ENDED_JOBS: usize = 5_000;
+const MAX_ENDED_TASKS: usize = 5_000;
 /// So many of them stay whatever they are.
-const NEWEST_ENDED_JOBS: usize = 2_000;
+const NEWEST_ENDED_TASKS: usize = 2_000;
 /// The most ended jobs of servers that are gone, beside those that have failed or were takeovers.
-const MAX_JOBS_OF_GONE_SERVERS: usize = 1_000;
+const MAX_TASKS_OF_GONE_SERVERS: usize = 1_000;
 /// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
 
 impl Compute {
-    pub(super) fn apply_job_started(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
+    pub(super) fn apply_task_started(&mut self, started: &TaskStarted, command: CommandId, at: Timestamp) {
         self.count_restart(started, at);
         self.note_update(started, at);
-        let job = self.job_from_start_event(started, command, at);
-        self.count_failover(&job);
-        self.note_copy_target(&job);
-        self.note_attempt_in_drains(&job);
-        if matches!(job.work, JobKind::Stop { .. }) {
-            self.overrule_batches(job.server().as_slice(), false);
+        let task = self.task_from_start_event(started, command, at);
+        self.count_failover(&task);
+        self.note_copy_target(&task);
+        self.note_attempt_in_drains(&task);
+        if matches!(task.work, TaskKind::Stop { .. }) {
+            self.overrule_batches(task.server().as_slice(), false);
         }
-        self.note_job_in_repository(&job);
-        self.note_copy_to_site(&job);
-        if let (JobKind::Restore { of, .. }, Some(server)) = (&job.work, job.server()) {
+        self.note_task_in_repository(&task);
+        self.note_copy_to_site(&task);
+        if let (TaskKind::Restore { of, .. }, Some(server)) = (&task.work, task.server()) {
             self.note_ancestor(server, *of);
         }
-        if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
-            run.waiting.retain(|waiting| Some(*waiting) != job.server());
-            run.jobs.push(job.id);
+        if let Some((_, run)) = task.run().and_then(|run| self.run_mut(run)) {
+            run.waiting.retain(|waiting| Some(*waiting) != task.server());
+            run.tasks.push(task.id);
         }
-        self.open.push(job.id);
-        self.jobs.insert(job.id, job);
-        self.enter_epoch(started.job);
+        self.open.push(task.id);
+        self.tasks.insert(task.id, task);
+        self.enter_epoch(started.task);
     }
 
-    pub(super) fn apply_job_plan(&mut self, JobPlanned { job: id, steps, cause }: &JobPlanned) {
-        let Some(job) = self.jobs.get_mut(id) else { return };
-        (job.planned, job.cause) = (Some(steps.clone()), cause.clone());
+    pub(super) fn apply_task_plan(&mut self, TaskPlanned { task: id, steps, cause }: &TaskPlanned) {
+        let Some(task) = self.tasks.get_mut(id) else { return };
+        (task.planned, task.cause) = (Some(steps.clone()), cause.clone());
         if cause.is_some() {
-            (job.epoch, job.failures, job.problem) = (job.epoch.next(), 0, None);
+            (task.epoch, task.failures, task.problem) = (task.epoch.next(), 0, None);
             self.enter_epoch(*id);
         }
     }
 
     /// Gives the server the new epoch of its move or takeover once that job reaches its stop step.
     /// The stop request then invalidates every earlier start request.
-    pub(super) fn enter_epoch(&mut self, id: JobId) {
+    pub(super) fn enter_epoch(&mut self, id: TaskId) {
         #[cfg(bug = "start_overtakes_stop")]
-        if let Some(job) = self.jobs.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
-            && let Some(server) = job.server().and_then(|id| self.servers.get_mut(&id))
+        if let Some(task) = self.tasks.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
+            && let Some(server) = task.server().and_then(|id| self.servers.get_mut(&id))
         {
-            server.epoch = job.epoch;
+            server.epoch = task.epoch;
         }
-        if let Some(job) =
-            self.jobs.get(&id).filter(|job| job.has_own_epoch() && job.controls_start_and_stop())
-            && let Some(server) = job.server().and_then(|id| self.servers.get_mut(&id))
+        if let Some(task) =
+            self.tasks.get(&id).filter(|task| task.has_own_epoch() && task.controls_start_and_stop())
+            && let Some(server) = task.server().and_then(|id| self.servers.get_mut(&id))
         {
-            server.epoch = job.epoch;
+            server.epoch = task.epoch;
         }
     }
 
-    /// Builds the initial state of a job from its `JobStarted` event.
-    pub(in crate::decide::compute) fn job_from_start_event(
+    /// Builds the initial state of a job from its `TaskStarted` event.
+    pub(in crate::decide::compute) fn task_from_start_event(
         &self,
-        started: &JobStarted,
+        started: &TaskStarted,
         command: CommandId,
         at: Timestamp,
-    ) -> Job {
-        let JobStarted { job: id, subject, at: place, work, by } = started.clone();
+    ) -> Task {
+        let TaskStarted { task: id, subject, at: place, work, by } = started.clone();
         let server = subject.as_ref().and_then(|subject| self.server(subject.id));
-        let job = Job {
+        let task = Task {
             id,
             command,
             profile: server.map(|server| server.profile.clone()),
@@ -106,94 +106,94 @@ impl Compute {
             phones: None,
             end: None,
         };
-        let job = Job { repository: self.repository_used_by(&job), site: self.site_used_by(&job), ..job };
-        if job.has_own_epoch() { Job { epoch: job.epoch.next(), ..job } } else { job }
+        let task = Task { repository: self.repository_used_by(&task), site: self.site_used_by(&task), ..task };
+        if task.has_own_epoch() { Task { epoch: task.epoch.next(), ..task } } else { task }
     }
 
     /// Keeps the ended jobs within their bound. Scheduled copies and test boots go first, so that they
     /// push out no failover.
-    fn forget_ended_job(&mut self) {
-        if self.ended.len() <= MAX_ENDED_JOBS {
+    fn forget_ended_task(&mut self) {
+        if self.ended.len() <= MAX_ENDED_TASKS {
             return;
         }
-        let is_routine = |job: &Job| {
-            job.by == Actor::System && matches!(job.work, JobKind::Copy { .. } | JobKind::RestoreTest { .. })
+        let is_routine = |task: &Task| {
+            task.by == Actor::System && matches!(task.work, TaskKind::Copy { .. } | TaskKind::RestoreTest { .. })
         };
-        let older = if self.has(Feature::Expiry) { MAX_ENDED_JOBS - NEWEST_ENDED_JOBS } else { 0 };
-        let place = self.ended.iter().take(older).position(|id| self.jobs.get(id).is_none_or(is_routine));
+        let older = if self.has(Feature::Expiry) { MAX_ENDED_TASKS - NEWEST_ENDED_TASKS } else { 0 };
+        let place = self.ended.iter().take(older).position(|id| self.tasks.get(id).is_none_or(is_routine));
         if let Some(forgotten) = self.ended.remove(place.unwrap_or(0)) {
-            self.jobs.remove(&forgotten);
+            self.tasks.remove(&forgotten);
         }
     }
 
     /// Servers that come and go would otherwise fill the list, and the memory of every host.
-    pub(super) fn forget_jobs_of_gone_servers(&mut self) {
-        let is_spare = |job: &&Job| {
-            job.server().is_some_and(|id| !self.servers.contains_key(&id))
-                && !matches!(job.work, JobKind::Takeover { .. })
-                && !matches!(job.end, Some((_, JobOutcome::Failed(_))))
+    pub(super) fn forget_tasks_of_gone_servers(&mut self) {
+        let is_spare = |task: &&Task| {
+            task.server().is_some_and(|id| !self.servers.contains_key(&id))
+                && !matches!(task.work, TaskKind::Takeover { .. })
+                && !matches!(task.end, Some((_, TaskOutcome::Failed(_))))
         };
-        let ended = self.ended.iter().rev().filter_map(|id| self.jobs.get(id));
-        let spare = Vec::from_iter(ended.filter(is_spare).skip(MAX_JOBS_OF_GONE_SERVERS).map(|job| job.id));
+        let ended = self.ended.iter().rev().filter_map(|id| self.tasks.get(id));
+        let spare = Vec::from_iter(ended.filter(is_spare).skip(MAX_TASKS_OF_GONE_SERVERS).map(|task| task.id));
         if self.has(Feature::Expiry) && !spare.is_empty() {
-            spare.iter().for_each(|id| drop(self.jobs.remove(id)));
-            self.ended.retain(|id| self.jobs.contains_key(id));
+            spare.iter().for_each(|id| drop(self.tasks.remove(id)));
+            self.ended.retain(|id| self.tasks.contains_key(id));
         }
     }
 
-    pub(super) fn apply_job_ended(
+    pub(super) fn apply_task_ended(
         &mut self,
-        JobEnded { job: id, subject: _, ending }: &JobEnded,
+        TaskEnded { task: id, subject: _, ending }: &TaskEnded,
         at: Timestamp,
     ) {
-        let Some(job) = self.jobs.get_mut(id) else { return };
-        job.end = Some((at, ending.clone()));
-        job.done.shrink_to_fit();
-        let job = job.clone();
-        self.note_job_in_repository(&job);
-        self.note_test_boot(&job, at);
+        let Some(task) = self.tasks.get_mut(id) else { return };
+        task.end = Some((at, ending.clone()));
+        task.done.shrink_to_fit();
+        let task = task.clone();
+        self.note_task_in_repository(&task);
+        self.note_test_boot(&task, at);
         self.open.retain(|open| open != id);
         self.ended.push_back(*id);
-        self.forget_ended_job();
-        let Some(server) = job.server() else { return };
-        if job.has_own_epoch() && !self.waits_for_failover(&job) {
+        self.forget_ended_task();
+        let Some(server) = task.server() else { return };
+        if task.has_own_epoch() && !self.waits_for_failover(&task) {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
-            self.change_desired_state(server, |server| server.epoch = job.epoch.next());
+            self.change_desired_state(server, |server| server.epoch = task.epoch.next());
             // A move that has waited for this job needs a later one still.
-            let waiting = self.open_jobs().find(|other| other.server() == Some(server) && other.has_own_epoch());
+            let waiting = self.open_tasks().find(|other| other.server() == Some(server) && other.has_own_epoch());
             if let Some(id) = waiting.map(|other| other.id) {
-                self.jobs.entry(id).and_modify(|other| other.epoch = job.epoch.next().next());
+                self.tasks.entry(id).and_modify(|other| other.epoch = task.epoch.next().next());
             }
         }
-        if matches!(ending, JobOutcome::Cancelled(_))
-            && job.changes_host()
+        if matches!(ending, TaskOutcome::Cancelled(_))
+            && task.changes_host()
             && self.has(Feature::GatewayFencing)
         {
             // A failover that has given way to its source has cost nothing.
-            self.servers.entry(server).and_modify(|server| server.failovers.retain(|(at, _)| *at != job.started_at));
+            self.servers.entry(server).and_modify(|server| server.failovers.retain(|(at, _)| *at != task.started_at));
         }
-        if *ending == JobOutcome::Completed {
-            self.note_use_of_point(&job);
-            self.note_undeleted(&job);
+        if *ending == TaskOutcome::Completed {
+            self.note_use_of_point(&task);
+            self.note_undeleted(&task);
         }
-        if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending)
+        if let (TaskKind::Restore { of, .. }, TaskOutcome::Completed) = (&task.work, ending)
             && *of != server
         {
             self.inherit_history(server, *of);
         }
-        if let (JobKind::RestoreTest { .. }, JobOutcome::Completed, Some(server)) =
-            (&job.work, ending, self.servers.get_mut(&server))
+        if let (TaskKind::RestoreTest { .. }, TaskOutcome::Completed, Some(server)) =
+            (&task.work, ending, self.servers.get_mut(&server))
         {
             server.replica_tested_at = Some(at);
         }
-        if let Some((failing, run)) = job.run().and_then(|run| self.run_mut(run)) {
-            run.tally.add(&job, ending);
+        if let Some((failing, run)) = task.run().and_then(|run| self.run_mut(run)) {
+            run.tally.add(&task, ending);
             run.end_if_done(at);
             match ending {
-                JobOutcome::Completed => drop(failing.remove(&server)),
-                JobOutcome::Failed(_) => drop(failing.insert(server)),
-                JobOutcome::Cancelled(_) => {}
+                TaskOutcome::Completed => drop(failing.remove(&server)),
+                TaskOutcome::Failed(_) => drop(failing.insert(server)),
+                TaskOutcome::Cancelled(_) => {}
             }
         }
     }
@@ -210,7 +210,7 @@ impl Compute {
 
     pub(super) fn apply_leftovers_noted(
         &mut self,
-        LeftoversNoted { job, leftovers }: &LeftoversNoted,
+        LeftoversNoted { task, leftovers }: &LeftoversNoted,
         at: Timestamp,
     ) {
         for leftover in leftovers {
@@ -227,8 +227,8 @@ impl Compute {
                     continue;
                 }
             }
-            self.note_abandoned(leftover, *job);
-            self.leftovers.insert(leftover.clone(), *job);
+            self.note_abandoned(leftover, *task);
+            self.leftovers.insert(leftover.clone(), *task);
             self.pass_image_on(leftover.server, &leftover.place);
         }
     }
@@ -268,7 +268,7 @@ impl Compute {
             settings: (plan.schedule.destination.clone(), plan.schedule.limit_mbps),
             started_at: at,
             waiting: servers,
-            jobs: Vec::new(),
+            tasks: Vec::new(),
             tally: Tally::default(),
             ended_at: None,
         };
