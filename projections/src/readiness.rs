@@ -428,7 +428,7 @@ fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(Ga
     late.map(|server| (GapKind::HookLimit, server)).collect()
 }
 
-fn has_backup_job(shown: Hosting<'_>, server: &Server) -> bool {
+fn has_backup_schedule(shown: Hosting<'_>, server: &Server) -> bool {
     shown.compute.plans_of(server).any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
 }
 
@@ -437,9 +437,9 @@ fn has_backup_job(shown: Hosting<'_>, server: &Server) -> bool {
 pub fn backup_state(shown: Hosting<'_>, server: &Server) -> BackupState {
     let Some(newest) = shown.backups(server).next_back() else { return BackupState::None };
     let age = shown.now.since(newest.taken_at);
-    let mut jobs =
+    let mut schedules =
         shown.compute.plans_of(server).filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
-    let is_fresh = jobs.any(|plan| !shown.compute.copies(plan, server) || age <= plan.goal(server, shown.now));
+    let is_fresh = schedules.any(|plan| !shown.compute.copies(plan, server) || age <= plan.goal(server, shown.now));
     if is_fresh { BackupState::Fresh } else { BackupState::Late }
 }
 
@@ -465,7 +465,7 @@ fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
 fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
     match own.state {
         BackupState::Fresh => (!own.is_outside).then_some(GapKind::BackupInside),
-        BackupState::None | BackupState::Late if has_backup_job(shown, own.server) => {
+        BackupState::None | BackupState::Late if has_backup_schedule(shown, own.server) => {
             Some(GapKind::NoFreshBackup)
         }
         BackupState::None | BackupState::Late => Some(GapKind::NotBackedUp),

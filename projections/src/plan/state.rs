@@ -130,9 +130,9 @@ impl Collector {
             return;
         }
         // Jobs have no history in a state, and the fold of this event has to find his.
-        let jobs = Vec::from_iter(customer.into_iter().flat_map(KeptCustomer::job_definitions));
-        let defined = jobs.iter().flat_map(|(_, events)| events.clone());
-        let removed = jobs.iter().map(|(name, _)| ScheduleRemoved { schedule: name.clone() }.into());
+        let schedules = Vec::from_iter(customer.into_iter().flat_map(KeptCustomer::schedule_definitions));
+        let defined = schedules.iter().flat_map(|(_, events)| events.clone());
+        let removed = schedules.iter().map(|(name, _)| ScheduleRemoved { schedule: name.clone() }.into());
         let events = defined.chain([kept]).chain(removed);
         self.history.extend(events.map(|event| recorded(event, removed_at)));
     }

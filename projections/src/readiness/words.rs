@@ -82,10 +82,10 @@ impl Gap<'_> {
                 .map(|plan| &plan.schedule.name)
         };
         let line = match self.kind {
-            GapKind::NotReplicated | GapKind::NoReplica | GapKind::OldReplica if let Some(job) = paused(false) => {
-                format!("replication resume {job}")
+            GapKind::NotReplicated | GapKind::NoReplica | GapKind::OldReplica if let Some(schedule) = paused(false) => {
+                format!("replication resume {schedule}")
             }
-            GapKind::NotBackedUp if let Some(job) = paused(true) => format!("backup job resume {job}"),
+            GapKind::NotBackedUp if let Some(schedule) = paused(true) => format!("backup job resume {schedule}"),
             GapKind::NoRoom if compute.balance().is_empty() => "cluster token add".to_owned(),
             GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()

@@ -322,7 +322,7 @@ fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEve
         // A job's recovery points may move to another host with their server.
         let may_move = matches!(old.purpose, SnapshotPurpose::Replica(_));
         // Another job may replace one that follows the defaults, and a person may switch those off.
-        let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(job) if state.plan(job).is_some_and(|plan| plan.follows_defaults));
+        let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.plan(schedule).is_some_and(|plan| plan.follows_defaults));
         let is_off = is_of_defaults
             && state.server(old.server).is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
         let is_peer = |new: &&RecoveryPoint| {

@@ -125,14 +125,14 @@ pub(super) fn pool(host: HostId) -> ComputeCommand {
 
 /// The next command towards a running server with an automatic failover to this host.
 pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<ComputeCommand> {
-    let job = format!("to-{host}");
-    match (state.networks().next(), state.servers().next(), state.plan(&job)) {
+    let schedule_name = format!("to-{host}");
+    match (state.networks().next(), state.servers().next(), state.plan(&schedule_name)) {
         (None, ..) => network(),
         (_, None, _) => Some(ComputeCommand::Create(new_server(&name(prng)), Vec::new(), None)),
         (_, Some(server), _) if !server.is_on => Some(ComputeCommand::Start(server.id)),
-        (.., Some(_)) => Some(ComputeCommand::Run(job)),
+        (.., Some(_)) => Some(ComputeCommand::Run(schedule_name)),
         (.., None) => {
-            let schedule = Schedule { is_enabled: true, ..schedule(&job, Destination::Host(host, 1)) };
+            let schedule = Schedule { is_enabled: true, ..schedule(&schedule_name, Destination::Host(host, 1)) };
             Some(replication(schedule, true, FailoverMode::Automatic, None))
         }
     }

@@ -13,7 +13,7 @@ use projections::decide::{Contents, CustomerEntry};
 use projections::read::{self, Cause};
 
 pub(super) fn customer_contents(contents: &Contents<'_>) -> CustomerContents {
-    let Contents { servers, copies, jobs, networks, users, roles, tokens } = contents;
+    let Contents { servers, copies, schedules: jobs, networks, users, roles, tokens } = contents;
     let copies = copies
         .iter()
         .filter(|point| !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));

@@ -54,7 +54,7 @@ impl ComputeView<'_> {
                 format!("the dataset {name}; its jobs need `palisade backup job set JOB --dataset NAME`"),
             );
         }
-        for name in ties.jobs.iter().map(|plan| &plan.schedule.name) {
+        for name in ties.schedules.iter().map(|plan| &plan.schedule.name) {
             let advice = format!("another host stands in until `palisade replication set {name} --to HOST`");
             add(TieKind::Job, name, format!("the target of the job {name}; {advice}"));
         }

@@ -252,7 +252,7 @@ fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut Custome
     }
     if wants_jobs {
         for is_backup in [false, true] {
-            match compute.job_that_protects(server, is_backup) {
+            match compute.schedule_that_protects(server, is_backup) {
                 Some(job) => added.jobs.push(job),
                 None => note_missing_job(
                     compute.option_that_protects(server, is_backup).err(),

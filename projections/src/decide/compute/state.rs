@@ -245,7 +245,7 @@ impl ScheduleState {
     /// Whether the schedule's selection includes this server.
     pub fn selects(&self, server: &Server) -> bool {
         if self.follows_defaults {
-            server.safety.has_job(&self.schedule.name)
+            server.safety.has_schedule(&self.schedule.name)
         } else {
             server.is_in(&self.schedule.selection)
         }

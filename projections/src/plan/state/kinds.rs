@@ -94,10 +94,10 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::DatasetDefined => BackupRule::Present(datasets),
         Kind::RepositoryDefined => BackupRule::Present(repositories),
         Kind::RepositoryRemovalSet => BackupRule::Present(removal_choices),
-        Kind::ScheduleDefined => BackupRule::Present(jobs),
+        Kind::ScheduleDefined => BackupRule::Present(schedules),
         Kind::FailoverSet => BackupRule::Present(failover_policies),
         Kind::DefaultsSet => BackupRule::Present(defaults),
-        Kind::DefaultsFollowed => BackupRule::Present(following_jobs),
+        Kind::DefaultsFollowed => BackupRule::Present(following_schedules),
         Kind::CustomerDescribed => BackupRule::Present(descriptions),
         Kind::ServerRemembered => BackupRule::Present(|views| views.compute.grants()),
         Kind::AcmeSet | Kind::CertificateChanged => {
@@ -316,7 +316,7 @@ fn removal_choices(views: &ReadModels) -> Vec<Event> {
         .collect()
 }
 
-fn jobs(views: &ReadModels) -> Vec<Event> {
+fn schedules(views: &ReadModels) -> Vec<Event> {
     views.compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into()).collect()
 }
 
@@ -331,7 +331,7 @@ fn defaults(views: &ReadModels) -> Vec<Event> {
     Vec::from_iter(views.compute.defaults().map(|defaults| DefaultsSet { defaults: defaults.clone() }.into()))
 }
 
-fn following_jobs(views: &ReadModels) -> Vec<Event> {
+fn following_schedules(views: &ReadModels) -> Vec<Event> {
     let following = views.compute.plans().filter(|plan| plan.follows_defaults);
     following
         .map(|plan| DefaultsFollowed { schedule: plan.schedule.name.clone(), is_following: true }.into())

@@ -51,21 +51,21 @@ impl<'a> Hosting<'a> {
     /// What a server's protection lacks.
     pub fn gap_text(self, gap: &ProtectionGap<'_>) -> String {
         match *gap {
-            ProtectionGap::NoJob => {
+            ProtectionGap::NoSchedule => {
                 "no job replicates it or backs it up any more; add it to one, or set --exclude-from-backup always".to_owned()
             }
-            ProtectionGap::OnTarget(job) => {
+            ProtectionGap::OnTarget(schedule) => {
                 format!(
-                    "it runs on the target of the job {job}, so it is not replicated; move it, or add a job to another host"
+                    "it runs on the target of the job {schedule}, so it is not replicated; move it, or add a job to another host"
                 )
             }
-            ProtectionGap::NoRecoveryPoint(job) => {
-                format!("it has no recovery point until the job {job} runs")
+            ProtectionGap::NoRecoveryPoint(schedule) => {
+                format!("it has no recovery point until the job {schedule} runs")
             }
-            ProtectionGap::Outdated(job) => {
-                format!("its recovery points are from before it got other data, until the job {job} runs")
+            ProtectionGap::Outdated(schedule) => {
+                format!("its recovery points are from before it got other data, until the job {schedule} runs")
             }
-            ProtectionGap::NoBackup(job) => format!("it has no backup until the job {job} runs"),
+            ProtectionGap::NoBackup(schedule) => format!("it has no backup until the job {schedule} runs"),
             ProtectionGap::NoBridge(host, bridge) => {
                 format!(
                     "host {} has its recovery points but not the bridge {bridge}, so it cannot take over",

@@ -62,7 +62,7 @@ impl World {
         self.ask(Side::Source, &line, ComputeCommand::add_schedule(new)).ok()
     }
 
-    pub(super) fn pause_job(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(super) fn pause_schedule(&mut self, choice: &mut Choice) -> Option<()> {
         let old = self.any_schedule(choice, |_| true)?;
         let line = format!("job {} {}", if old.is_enabled { "pause" } else { "resume" }, old.name);
         self.ask(
@@ -73,14 +73,14 @@ impl World {
         .ok()
     }
 
-    pub(super) fn remove_job(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(super) fn remove_schedule(&mut self, choice: &mut Choice) -> Option<()> {
         let name = self.any_schedule(choice, |_| true)?.name;
         self.ask(Side::Source, &format!("job remove {name}"), ComputeCommand::RemoveSchedule(name)).ok()?;
         self.exempt_moves(None, Exemption::CopiesChanged);
         Some(())
     }
 
-    pub(super) fn run_jobs(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(super) fn run_schedules(&mut self, choice: &mut Choice) -> Option<()> {
         let only = self.any_schedule(choice, |_| true).filter(|_| choice.chance(200)).map(|own| own.name);
         let names = self.source.state().plans().map(|plan| plan.schedule.name.clone());
         for name in Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name))) {

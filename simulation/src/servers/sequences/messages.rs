@@ -54,12 +54,12 @@ pub(super) struct Question {
 
 pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
     let ties = state.ties_of(host);
-    let (datasets, jobs) =
-        (ties.datasets.iter().map(|own| &own.name), ties.jobs.iter().map(|own| &own.schedule.name));
+    let (datasets, schedules) =
+        (ties.datasets.iter().map(|own| &own.name), ties.schedules.iter().map(|own| &own.schedule.name));
     Question {
         points: ties.copies.iter().map(|point| point.id).collect(),
         volumes: ties.abandoned.iter().map(|(id, _)| *id).collect(),
-        names: datasets.chain(jobs).chain(ties.images.iter().map(|own| &own.image.name)).cloned().collect(),
+        names: datasets.chain(schedules).chain(ties.images.iter().map(|own| &own.image.name)).cloned().collect(),
     }
 }
 

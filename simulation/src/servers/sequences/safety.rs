@@ -41,11 +41,11 @@ impl World {
     pub(super) fn follow_defaults(&mut self, choice: &mut Choice) -> Option<()> {
         let customer = *choice.prng.pick(&CUSTOMERS)?;
         let usual = users::schedule(&format!("{customer}-copies"), Destination::AnyHost(2));
-        let job =
+        let schedule =
             Schedule { selection: Selection::Customer(customer.to_owned()), is_enabled: true, ..usual };
-        let followed = DefaultsFollowed { schedule: job.name.clone(), is_following: true };
-        let line = format!("{} follows the defaults", job.name);
-        self.ask(Side::Source, &line, ComputeCommand::add_schedule(job)).ok()?;
+        let followed = DefaultsFollowed { schedule: schedule.name.clone(), is_following: true };
+        let line = format!("{} follows the defaults", schedule.name);
+        self.ask(Side::Source, &line, ComputeCommand::add_schedule(schedule)).ok()?;
         self.source.inherit(followed.into());
         Some(())
     }

@@ -29,7 +29,7 @@ kinds! {
     create 6, create_machine 1, clone_server 3, restore 6, export 2, import 2, change 2, allow_address 3,
     set_trunks 1, start 3, stop 4, restart 1, delete 5, move_server 5, move_live 2, when_idle 1,
     take_over 5, snapshot 3, remove_snapshot 1, roll_back 5, readdress 3, look 1, cancel 2,
-    replicate 2, retarget 1, back_up 1, send_to_site 1, pause_job 1, remove_job 1, run_jobs 8, test_boot 1,
+    replicate 2, retarget 1, back_up 1, send_to_site 1, pause_schedule 1, remove_schedule 1, run_schedules 8, test_boot 1,
     remove_point 1, add_dataset 1, add_repository 1, remove_dataset 1, add_image 1, add_pool 1,
     protect_repository 1, read_repository 1,
     suspend 3, resume 3, remove_customer 1, give_server 1,

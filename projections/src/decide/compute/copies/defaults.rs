@@ -76,14 +76,14 @@ impl Compute {
     }
 
     /// A job of the cluster that a server needs, and that does not exist yet.
-    fn missing_job(&self) -> Option<&String> {
+    fn missing_schedule(&self) -> Option<&String> {
         let mut wanted =
-            self.servers().flat_map(|server| server.safety.copy_job().into_iter().chain(&server.safety.backups));
+            self.servers().flat_map(|server| server.safety.copy_schedule().into_iter().chain(&server.safety.backups));
         wanted.find(|name| self.plan(name).is_none())
     }
 
     /// A backup job of the cluster that no server needs, and that would hold its dataset.
-    fn needless_job(&self) -> Option<&ScheduleState> {
+    fn needless_schedule(&self) -> Option<&ScheduleState> {
         let mut own = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
         own.find(|plan| plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server)))
     }
@@ -92,14 +92,14 @@ impl Compute {
     /// They stay until another job has made a newer one, or no job is to copy the server.
     fn retired_points<'a>(&'a self, server: &'a Server) -> Vec<&'a RecoveryPoint> {
         let is_retired = |point: &&RecoveryPoint| {
-            matches!(&point.purpose, SnapshotPurpose::Replica(job)
-                if server.safety.copy_job() != Some(job) && self.plan(job).is_some_and(|plan| plan.follows_defaults))
+            matches!(&point.purpose, SnapshotPurpose::Replica(schedule)
+                if server.safety.copy_schedule() != Some(schedule) && self.plan(schedule).is_some_and(|plan| plan.follows_defaults))
         };
         let retired = Vec::from_iter(self.replicas(server).filter(is_retired));
         let is_needless = || {
             let has_newer = self.replicas(server).next_back().is_some_and(|point| !is_retired(&point));
-            let mut jobs = self.plans().filter(|plan| plan.schedule.destination.is_host());
-            (has_newer || (server.safety.copies.is_none() && !jobs.any(|plan| plan.selects(server))))
+            let mut schedules = self.plans().filter(|plan| plan.schedule.destination.is_host());
+            (has_newer || (server.safety.copies.is_none() && !schedules.any(|plan| plan.selects(server))))
                 && self.outage_of(server).is_none()
                 && !self.open_tasks().any(|task| task.reads() == Some(server.id))
         };
@@ -108,8 +108,8 @@ impl Compute {
 
     /// Whether a job of the defaults has to be made or removed, or has left points behind.
     pub(super) fn has_work_for_defaults(&self) -> bool {
-        self.missing_job().is_some()
-            || self.needless_job().is_some()
+        self.missing_schedule().is_some()
+            || self.needless_schedule().is_some()
             || self.servers().any(|server| !self.retired_points(server).is_empty())
     }
 }
@@ -126,7 +126,7 @@ impl Rules<'_> {
     }
 
     /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.
-    pub(in crate::decide::compute) fn add_following_job(&self, schedule: Schedule) -> Decided {
+    pub(in crate::decide::compute) fn add_following_schedule(&self, schedule: Schedule) -> Decided {
         let is_fit = matches!(schedule.selection, Selection::Customer(_))
             && matches!(schedule.destination, Destination::AnyHost(_) | Destination::Dataset(_));
         if !is_fit {
@@ -163,12 +163,12 @@ impl Rules<'_> {
     pub(super) fn advance_defaults(&self) -> Option<Vec<Event>> {
         let removed =
             |plan: &ScheduleState| vec![ScheduleRemoved { schedule: plan.schedule.name.clone() }.into()];
-        (self.compute.missing_job().and_then(|name| self.define_job_of_cluster(name)))
-            .or_else(|| self.compute.needless_job().map(removed))
+        (self.compute.missing_schedule().and_then(|name| self.define_schedule_of_cluster(name)))
+            .or_else(|| self.compute.needless_schedule().map(removed))
             .or_else(|| self.remove_retired_points())
     }
 
-    fn define_job_of_cluster(&self, name: &str) -> Option<Vec<Event>> {
+    fn define_schedule_of_cluster(&self, name: &str) -> Option<Vec<Event>> {
         let (destination, cycle_minutes, start_minute, zone) = if name == DEFAULT_COPIES {
             (Destination::AnyHost(DEFAULT_POINTS_KEPT), Defaults::COPY_MINUTES, 0, Calendar::UTC)
         } else {

@@ -112,7 +112,7 @@ impl Compute {
             && self.copies(plan, server)
             && self.is_settled(server)
             && self.is_target_there(plan, server)
-            && !server.safety.copy_job().and_then(|job| self.plan(job)).is_some_and(comes_first)
+            && !server.safety.copy_schedule().and_then(|schedule| self.plan(schedule)).is_some_and(comes_first)
     }
 
     pub(in crate::decide::compute) fn note_copy_target(&mut self, task: &Task) {

@@ -13,7 +13,7 @@ use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
     /// The job with whose recovery points a server would be taken over, if its target answers.
-    fn job_for_last_copy(&self, server: &Server) -> Option<&ScheduleState> {
+    fn schedule_for_last_copy(&self, server: &Server) -> Option<&ScheduleState> {
         let has_points = |plan: &&ScheduleState| {
             plan.schedule.is_enabled
                 && plan.selects(server)
@@ -27,7 +27,7 @@ impl Compute {
     /// Whether a server of this host has yet to be copied to a host that answers.
     pub fn awaits_last_copies(&self, host: HostId) -> bool {
         let own = self.servers().filter(|server| server.place.host == host);
-        own.filter_map(|server| Some((server, self.job_for_last_copy(server)?)))
+        own.filter_map(|server| Some((server, self.schedule_for_last_copy(server)?)))
             .any(|(server, plan)| self.pending_in(plan).contains(&server.id))
     }
 }
@@ -45,7 +45,7 @@ impl Rules<'_> {
 
     /// Begins a run for one server in each of its replication jobs, or each of its backup jobs.
     pub(in crate::decide::compute) fn copy_now(&self, id: ServerId, is_backup: bool) -> Decided {
-        let plans = self.jobs_that_copy(id, is_backup)?;
+        let plans = self.schedules_that_copy(id, is_backup)?;
         if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
             let name = &self.server(id, Privilege::ReplicationEdit)?.profile.name;
             return Err(Refused::Conflict("run_at_work", format!("{name} is being copied; wait for that")));
@@ -54,7 +54,7 @@ impl Rules<'_> {
     }
 
     /// A server's replication jobs or its backup jobs, or why it has none.
-    pub(in crate::decide::compute) fn jobs_that_copy(
+    pub(in crate::decide::compute) fn schedules_that_copy(
         &self,
         id: ServerId,
         is_backup: bool,
@@ -87,7 +87,7 @@ impl Rules<'_> {
         let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
         for server in self.compute.servers_by_priority(self.command.origin.host) {
             let plan =
-                self.compute.job_for_last_copy(server).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
+                self.compute.schedule_for_last_copy(server).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
             plan.into_iter().for_each(|plan| {
                 by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id)
             });

@@ -72,8 +72,8 @@ impl Compute {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
             // The quota needs the size of the oldest one alone.
             SnapshotPurpose::FromSite(_) => self.points_from_site(point.server).next() == Some(point),
-            SnapshotPurpose::Replica(job) => {
-                self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
+            SnapshotPurpose::Replica(schedule) => {
+                self.plan(schedule).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
             }
             SnapshotPurpose::Backup(_)
             | SnapshotPurpose::Diverged

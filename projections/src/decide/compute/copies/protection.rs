@@ -15,7 +15,7 @@ use crate::decide::compute::state::{Compute, ScheduleState, Server};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProtectionGap<'a> {
     /// No schedule copies the server any more.
-    NoJob,
+    NoSchedule,
     /// The server runs on the target host of the named job, and no other job replicates it.
     OnTarget(&'a str),
     /// The server has no recovery point any more, until the named job runs.
@@ -35,7 +35,7 @@ impl ProtectionGap<'_> {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::NoJob => "no_job",
+            Self::NoSchedule => "no_job",
             Self::OnTarget(_) => "on_target",
             Self::NoRecoveryPoint(_) => "no_recovery_point",
             Self::Outdated(_) => "outdated",
@@ -52,30 +52,30 @@ impl Compute {
         if self.taken_over_by(server.id).is_some() {
             return None;
         }
-        let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
+        let schedule = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans_of(server).find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
-        let replicating = job(&|plan| plan.is_replication() && self.copies(plan, server));
-        let backing_up = job(&|plan| !plan.is_replication() && plan.selects(server));
+        let replicating = schedule(&|plan| plan.is_replication() && self.copies(plan, server));
+        let backing_up = schedule(&|plan| !plan.is_replication() && plan.selects(server));
         let (had, is_excluded) = (server.history, server.profile.exclusion == BackupExclusion::Always);
         let has_backup =
             self.points_of(server.id).iter().any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
-            Some(job) => {
+            Some(schedule) => {
                 let is_sent = |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
                 let has_point =
                     self.replicas(server).next().is_some() || self.points_of(server.id).iter().any(is_sent);
                 let is_outdated = self.replicas(server).map(|point| self.is_outdated(point)).min() == Some(true);
                 (!has_point)
-                    .then_some(ProtectionGap::NoRecoveryPoint(job))
-                    .or(is_outdated.then_some(ProtectionGap::Outdated(job)))
+                    .then_some(ProtectionGap::NoRecoveryPoint(schedule))
+                    .or(is_outdated.then_some(ProtectionGap::Outdated(schedule)))
             }
-            None => job(&|plan| plan.is_replication() && !plan.follows_defaults && plan.selects(server))
+            None => schedule(&|plan| plan.is_replication() && !plan.follows_defaults && plan.selects(server))
                 .map(ProtectionGap::OnTarget),
         };
         let backups = match backing_up {
-            Some(job) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(job)),
-            None => (had.had_job && replicating.is_none()).then_some(ProtectionGap::NoJob),
+            Some(schedule) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule)),
+            None => (had.had_schedule && replicating.is_none()).then_some(ProtectionGap::NoSchedule),
         };
         let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
         lost.or_else(|| self.failed_restore_test(server)).or_else(|| self.missing_bridge(server))
@@ -156,7 +156,7 @@ impl Compute {
             history.restored_from = Some(of);
             if let Some(gone) = self.deleted.get_mut(&of) {
                 history.inherit_protection_from(theirs);
-                gone.jobs.clear();
+                gone.schedules.clear();
             }
         }
         self.servers.entry(id).and_modify(|server| server.history = history);
@@ -167,7 +167,7 @@ impl Compute {
         let history = History::new(point.server);
         let new = || Deleted {
             name: String::new(),
-            jobs: Vec::new(),
+            schedules: Vec::new(),
             history,
             is_at_site: false,
             deleted_at: None,
@@ -181,16 +181,16 @@ impl Compute {
         let Some((name, history)) = self.server(id).map(|server| (server.profile.name.clone(), server.history)) else {
             return;
         };
-        let mut jobs: Vec<String> =
+        let mut schedules: Vec<String> =
             self.schedules_listing(id).map(|plan| plan.schedule.name.clone()).collect();
         if let Some(successor) = self.successor_of(id).map(|server| server.id) {
             self.servers.entry(successor).and_modify(|server| server.history.inherit_protection_from(history));
-            jobs.clear();
+            schedules.clear();
         }
         if self.points.contains_key(&id) && self.source_server(id).is_none() {
             let is_at_site = self.taken_over_by(id).is_some();
             let deleted_at = self.start_of_expiry(id);
-            self.deleted.insert(id, Deleted { name, jobs, history, is_at_site, deleted_at });
+            self.deleted.insert(id, Deleted { name, schedules, history, is_at_site, deleted_at });
         }
     }
 
@@ -214,14 +214,14 @@ impl Rules<'_> {
         if !self.compute.can_replace(restored, of) {
             return Vec::new();
         }
-        let names = self.compute.deleted.get(&of).into_iter().flat_map(|gone| &gone.jobs);
-        let plans = names.filter_map(|name| self.compute.plan(name)).chain(self.compute.jobs_awaiting(of));
+        let names = self.compute.deleted.get(&of).into_iter().flat_map(|gone| &gone.schedules);
+        let plans = names.filter_map(|name| self.compute.plan(name)).chain(self.compute.schedules_awaiting(of));
         plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
     }
 
     /// Puts a server that is undeleted into the schedules that listed it.
     pub(in crate::decide::compute) fn list_in_schedules_again(&self, id: ServerId) -> Vec<Event> {
-        let names = self.compute.deleted.get(&id).into_iter().flat_map(|gone| &gone.jobs);
+        let names = self.compute.deleted.get(&id).into_iter().flat_map(|gone| &gone.schedules);
         let plans = names.filter_map(|name| self.compute.plan(name));
         plans.flat_map(|plan| self.replace_in_schedule(plan, id, id)).collect()
     }

@@ -21,7 +21,7 @@ impl Compute {
 
     /// The jobs that list a server of the lost cluster, until a restored one takes its place. A
     /// server that is deleted here leaves its jobs.
-    pub(super) fn jobs_awaiting(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
+    pub(super) fn schedules_awaiting(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
         let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {
             is_absent && matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id))
@@ -36,8 +36,8 @@ impl Compute {
 
 impl KeptCustomer {
     /// The names of the jobs that he had, each with the events that define it.
-    pub(crate) fn job_definitions(&self) -> impl Iterator<Item = (String, [Event; 3])> {
-        self.jobs.iter().map(|schedule| {
+    pub(crate) fn schedule_definitions(&self) -> impl Iterator<Item = (String, [Event; 3])> {
+        self.schedules.iter().map(|schedule| {
             let name = &schedule.schedule.name;
             let events = [
                 ScheduleDefined { schedule: schedule.schedule.clone() }.into(),

@@ -47,7 +47,7 @@ impl Compute {
     /// A server's routine copy, unless something has come between.
     pub fn routine_of(&self, id: ServerId) -> Option<&Routine> {
         let (routine, server) = (self.routines.open.get(&id)?, self.server(id)?);
-        let plan = self.plan(&routine.job).filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
+        let plan = self.plan(&routine.schedule).filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
         let takes_it_away =
             |task: &Task| task.server() == Some(id) && (task.has_own_epoch() || task.work == TaskKind::Delete);
         let may_go_on = (server.epoch, &server.place) == (routine.epoch, &routine.from)
@@ -70,11 +70,11 @@ impl Compute {
             return Vec::new();
         }
         let due = self.servers().filter_map(|server| {
-            let (job, minutes) = server.safety.copies.as_ref()?;
+            let (schedule, minutes) = server.safety.copies.as_ref()?;
             let is_fresh =
-                self.newest_replica(server, job).is_some_and(|point| !differ(point.taken_at, now, *minutes));
+                self.newest_replica(server, schedule).is_some_and(|point| !differ(point.taken_at, now, *minutes));
             let is_time = differ(self.routines.round_at, now, Defaults::COPY_MINUTES.min(*minutes));
-            let plan = self.plan(job).filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
+            let plan = self.plan(schedule).filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
             let is_ready = plan.copied_to.contains_key(&server.id)
                 && plan.open_runs().count() < MAX_OPEN_RUNS
                 && self.is_copied_now(plan, server);

@@ -122,7 +122,7 @@ impl<'a> Rules<'a> {
                 servers.sort();
                 servers.dedup();
                 let is_awaited =
-                    |id| self.compute.jobs_awaiting(id).any(|plan| plan.schedule.name == schedule.name);
+                    |id| self.compute.schedules_awaiting(id).any(|plan| plan.schedule.name == schedule.name);
                 let mut present = servers.iter().filter(|id| !is_awaited(**id));
                 present.try_for_each(|id| self.server(*id, Privilege::ServerRead).map(drop))?;
             }
@@ -174,7 +174,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_schedule(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
         plan.refuse_if_of_cluster()?;
-        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Replica(job) if job == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Replica(schedule) if schedule == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
         let at_work = self.compute.open_copies_of(plan);

@@ -26,7 +26,7 @@ pub enum NoCopiesReason {
 
 impl Compute {
     /// The job that backs a server up, or that copies it to another host.
-    pub fn job_that_protects(&self, server: &Server, is_backup: bool) -> Option<String> {
+    pub fn schedule_that_protects(&self, server: &Server, is_backup: bool) -> Option<String> {
         let copies_it = |plan: &&ScheduleState| {
             let is_own_host =
                 matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host);
@@ -42,7 +42,7 @@ impl Compute {
         let of_cluster = if is_backup {
             server.safety.backups.clone()
         } else if self.has_other_host_for(server) {
-            server.safety.copy_job().cloned()
+            server.safety.copy_schedule().cloned()
         } else {
             None
         };
@@ -94,7 +94,7 @@ impl Rules<'_> {
         if let Some(network) = network.filter(|network| network.customer == SYSTEM) {
             events.extend(self.offer_network_to(customer.to_owned(), &network.name).unwrap_or_default());
         }
-        let is_missing = |is_backup: &bool| self.compute.job_that_protects(server, *is_backup).is_none();
+        let is_missing = |is_backup: &bool| self.compute.schedule_that_protects(server, *is_backup).is_none();
         let missing = [false, true].into_iter().filter(is_missing);
         let options = Vec::from_iter(
             missing.filter_map(|is_backup| self.compute.option_that_protects(server, is_backup).ok()),

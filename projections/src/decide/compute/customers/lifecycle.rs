@@ -32,7 +32,7 @@ pub struct Contents<'a> {
     /// The snapshots, recovery points and backups of its servers, also of deleted ones.
     pub copies: Vec<&'a RecoveryPoint>,
     /// The replication and backup jobs that select the partition.
-    pub jobs: Vec<&'a ScheduleState>,
+    pub schedules: Vec<&'a ScheduleState>,
     /// Its own networks.
     pub networks: Vec<&'a ServerNetwork>,
     /// Its users. One who has further partitions stays, and loses this one.
@@ -56,7 +56,7 @@ impl Compute {
         Contents {
             servers: self.servers().filter(|server| server.profile.customer == customer).collect(),
             copies: self.points().filter(|point| point.profile.customer == customer).collect(),
-            jobs: self.plans().filter(selects_it).collect(),
+            schedules: self.plans().filter(selects_it).collect(),
             networks: self.networks().filter(|network| network.customer == customer).collect(),
             users: accounts.users().filter(names_it).collect(),
             roles: accounts.roles().filter(|role| role.customer == customer).collect(),

@@ -73,11 +73,11 @@ impl<'a> Rules<'a> {
     /// The next step in the removal of a partition.
     pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
         self.compute.removals.iter().find_map(|customer| {
-            let Contents { servers, copies, jobs, networks, users, roles, tokens } =
+            let Contents { servers, copies, schedules, networks, users, roles, tokens } =
                 self.compute.contents(&self.model.accounts, customer, self.now.clock);
             let is_purged = self.compute.removal_of(customer).is_none();
-            if !jobs.is_empty() {
-                return jobs.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
+            if !schedules.is_empty() {
+                return schedules.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
             }
             if !servers.is_empty() {
                 return servers.iter().find_map(|server| self.delete(server.id, is_purged).ok());
@@ -204,7 +204,7 @@ impl<'a> Rules<'a> {
         };
         (customer.networks.iter().find_map(network))
             .or_else(|| customer.servers.iter().find_map(server))
-            .or_else(|| customer.jobs.iter().find_map(|schedule| self.add_job_again(schedule, customer)))
+            .or_else(|| customer.schedules.iter().find_map(|schedule| self.add_schedule_again(schedule, customer)))
             .or_else(|| customer.roles.iter().find_map(role))
             .or_else(|| customer.users.iter().find_map(|user| self.add_user_again(user, customer_name)))
             .unwrap_or_else(|| {
@@ -214,7 +214,7 @@ impl<'a> Rules<'a> {
             })
     }
 
-    fn add_job_again(
+    fn add_schedule_again(
         &self,
         kept_schedule: &KeptSchedule,
         KeptCustomer { name, customer, .. }: &KeptCustomer,
@@ -225,7 +225,7 @@ impl<'a> Rules<'a> {
         let schedule =
             Schedule { name, selection: Selection::Customer(customer.clone()), ..kept_schedule.schedule.clone() };
         if kept_schedule.follows_defaults {
-            return self.add_following_job(schedule).ok();
+            return self.add_following_schedule(schedule).ok();
         }
         let failover = Some(kept_schedule.failover).filter(|policy| *policy != Default::default());
         self.define_schedule(ScheduleDefinition {

@@ -188,8 +188,8 @@ impl Compute {
         }
         let is_automatic = |plan: &ScheduleState| plan.failover_of(server) == FailoverMode::Automatic;
         let points = self.replicas(server).filter_map(|point| {
-            let SnapshotPurpose::Replica(job) = &point.purpose else { return None };
-            let plan = self.plan(job).filter(|plan| is_automatic(plan))?;
+            let SnapshotPurpose::Replica(schedule) = &point.purpose else { return None };
+            let plan = self.plan(schedule).filter(|plan| is_automatic(plan))?;
             Some((point, plan.max_age(plan.cycle_of(server))))
         });
         let points = Vec::from_iter(points);

@@ -66,7 +66,7 @@ impl Compute {
         let moves = self.open_tasks().filter(|task| task.server() == Some(server.id) && task.at.host != server.place.host);
         let left = moves.filter_map(|task| Some((task.at.host, self.purpose_at_former_host(task)?)));
         points.chain(copies).chain(left).filter_map(|(host, purpose)| {
-            if let SnapshotPurpose::Replica(job) = purpose { Some((host, job.as_str())) } else { None }
+            if let SnapshotPurpose::Replica(schedule) = purpose { Some((host, schedule.as_str())) } else { None }
         })
     }
 
@@ -78,9 +78,9 @@ impl Compute {
 
     /// The same once the host `leaving` is away, too.
     fn may_waive_without(&self, server: &Server, leaving: Option<HostId>) -> bool {
-        let is_harmless = |(host, job): (HostId, &str)| {
+        let is_harmless = |(host, schedule): (HostId, &str)| {
             let needs_person =
-                self.plan(job).is_some_and(|plan| self.needs_person(server, plan.failover_of(server)));
+                self.plan(schedule).is_some_and(|plan| self.needs_person(server, plan.failover_of(server)));
             #[cfg(bug = "lease_kept_for_absent_target")]
             if log_format::planted::is_on("lease_kept_for_absent_target") {
                 return needs_person;

@@ -16,7 +16,7 @@ pub struct HostTies<'a> {
     /// The datasets in its pools. Their jobs fail until they get another dataset.
     pub datasets: Vec<&'a Dataset>,
     /// The replication jobs whose target it is. Another host stands in until they get a new one.
-    pub jobs: Vec<&'a ScheduleState>,
+    pub schedules: Vec<&'a ScheduleState>,
     /// The images that no other host has.
     pub images: Vec<&'a AddedImage>,
     /// The names of the sources whose copies it receives.
@@ -45,7 +45,7 @@ impl Compute {
                 .datasets()
                 .filter(|own| own.place.host == host && !self.outlives_host(&own.name))
                 .collect(),
-            jobs: self.plans().filter(is_target).collect(),
+            schedules: self.plans().filter(is_target).collect(),
             images: self.images().filter(is_only_there).collect(),
             sources: sources.map(|state| state.site.name.as_str()).collect(),
         }

@@ -62,7 +62,8 @@ pub(in crate::decide::compute) struct History {
     pub(in crate::decide::compute) ancestor: ServerId,
     /// The server from whose backup this one was restored, if this one can replace it.
     pub(in crate::decide::compute) restored_from: Option<ServerId>,
-    pub(in crate::decide::compute) had_job: bool,
+    #[serde(rename = "had_job")]
+    pub(in crate::decide::compute) had_schedule: bool,
     pub(in crate::decide::compute) had_replica: bool,
     pub(in crate::decide::compute) had_backup: bool,
 }
@@ -73,14 +74,14 @@ impl History {
             original: id,
             ancestor: id,
             restored_from: None,
-            had_job: false,
+            had_schedule: false,
             had_replica: false,
             had_backup: false,
         }
     }
 
     pub(in crate::decide::compute) fn inherit_protection_from(&mut self, predecessor: Self) {
-        self.had_job |= predecessor.had_job;
+        self.had_schedule |= predecessor.had_schedule;
         self.had_replica |= predecessor.had_replica;
     }
 }
@@ -92,7 +93,8 @@ pub(in crate::decide::compute) struct Deleted {
     pub(in crate::decide::compute) name: String,
     /// The names of the schedules that listed the server, until a restored server replaces it
     /// there.
-    pub(in crate::decide::compute) jobs: Vec<String>,
+    #[serde(rename = "jobs")]
+    pub(in crate::decide::compute) schedules: Vec<String>,
     pub(in crate::decide::compute) history: History,
     /// Whether a site had taken the server over, and so may still have it.
     pub(in crate::decide::compute) is_at_site: bool,

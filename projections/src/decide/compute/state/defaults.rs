@@ -31,12 +31,12 @@ pub struct EffectiveDefaults {
 }
 
 impl EffectiveDefaults {
-    pub(in crate::decide::compute) fn copy_job(&self) -> Option<&String> {
-        self.copies.as_ref().map(|(job, _)| job)
+    pub(in crate::decide::compute) fn copy_schedule(&self) -> Option<&String> {
+        self.copies.as_ref().map(|(schedule, _)| schedule)
     }
 
-    pub(super) fn has_job(&self, name: &String) -> bool {
-        self.copy_job() == Some(name) || self.backups.as_ref() == Some(name)
+    pub(super) fn has_schedule(&self, name: &String) -> bool {
+        self.copy_schedule() == Some(name) || self.backups.as_ref() == Some(name)
     }
 }
 
@@ -48,7 +48,7 @@ impl ScheduleState {
 
     /// The minutes between two copies of a server.
     pub fn cycle_of(&self, server: &Server) -> u16 {
-        let own = server.safety.copies.as_ref().filter(|(job, _)| *job == self.schedule.name);
+        let own = server.safety.copies.as_ref().filter(|(schedule, _)| *schedule == self.schedule.name);
         own.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
     }
 
@@ -121,7 +121,7 @@ impl Compute {
 
     /// Gives the defaults back to the servers from which jobs had taken them. No job is `forced`
     /// unless a person has said so, and such a server keeps that choice as its own setting.
-    pub(super) fn end_displacement_by_jobs(&mut self) {
+    pub(super) fn end_displacement_by_schedules(&mut self) {
         let is_forced = |server: &&mut Server| {
             server.safety.failover == FailoverMode::Forced && server.profile.failover() == OwnFailover::Default
         };
@@ -188,8 +188,8 @@ impl Compute {
 
     /// What is left of a server's safety in the older part of a log, where a person's jobs replace
     /// the defaults.
-    fn displaced_by(&self, jobs: &[&ScheduleState], server: &Server, mut safety: EffectiveDefaults) -> EffectiveDefaults {
-        let to_hosts = || jobs.iter().filter(|plan| plan.schedule.destination.is_host());
+    fn displaced_by(&self, schedules: &[&ScheduleState], server: &Server, mut safety: EffectiveDefaults) -> EffectiveDefaults {
+        let to_hosts = || schedules.iter().filter(|plan| plan.schedule.destination.is_host());
         // A job does not copy a server that was made on its target.
         let leaves_out = |plan: &&ScheduleState| {
             matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host)
@@ -199,7 +199,7 @@ impl Compute {
             safety.copies = None;
         }
         let has_own_dataset = server.profile.backup().dataset().is_some_and(|name| self.dataset(name).is_some());
-        if !has_own_dataset && jobs.iter().any(|plan| !plan.is_replication()) {
+        if !has_own_dataset && schedules.iter().any(|plan| !plan.is_replication()) {
             safety.backups = None;
         }
         let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];

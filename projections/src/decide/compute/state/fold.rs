@@ -59,15 +59,15 @@ impl Compute {
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             let had_customer_limits = self.has(Feature::CustomerLimits);
-            let had_displacing_jobs = !self.has(Feature::SchedulesOnlyAdd);
+            let had_displacing_schedules = !self.has(Feature::SchedulesOnlyAdd);
             let had_choices = self.has(Feature::ChosenSettings);
             let had_open_hosts = !self.has(Feature::GuardedHosts);
             self.level = self.level.max(raised.level);
             if had_open_hosts && self.has(Feature::GuardedHosts) {
                 self.keep_paths_of_calls();
             }
-            if had_displacing_jobs && self.has(Feature::SchedulesOnlyAdd) {
-                self.end_displacement_by_jobs();
+            if had_displacing_schedules && self.has(Feature::SchedulesOnlyAdd) {
+                self.end_displacement_by_schedules();
             }
             if !had_choices && self.has(Feature::ChosenSettings) {
                 let servers = self.servers.values().filter(|server| server.is_template_without_restart());
@@ -331,7 +331,7 @@ impl Compute {
             ComputeEvent::ScheduleDefined(defined) => self.apply_schedule_defined(&defined.schedule, at),
             ComputeEvent::ScheduleRemoved(removed) => {
                 self.plans.remove(&removed.schedule);
-                self.deleted.values_mut().for_each(|gone| gone.jobs.retain(|job| *job != removed.schedule));
+                self.deleted.values_mut().for_each(|gone| gone.schedules.retain(|schedule| *schedule != removed.schedule));
             }
             ComputeEvent::SlotsReset(reset) => {
                 if let Some(plan) = self.plans.get_mut(&reset.schedule) {
@@ -473,7 +473,7 @@ impl Compute {
             schedules: Vec::new(),
             lost: Default::default(),
         };
-        server.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&server));
+        server.history.had_schedule = self.plans().any(|plan| plan.copies_to_destination(&server));
         self.retired.retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
         self.note_holder(*id, Some(profile), at);

@@ -252,7 +252,7 @@ impl Compute {
         self.servers
             .values_mut()
             .filter(|server| !plan.follows_defaults && plan.copies_to_destination(server))
-            .for_each(|server| server.history.had_job = true);
+            .for_each(|server| server.history.had_schedule = true);
     }
 
     pub(super) fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {

@@ -124,7 +124,8 @@ pub struct KeptCustomer {
     /// All servers of which he has data, also those that he had deleted before.
     pub(in crate::decide::compute) owned: BTreeSet<ServerId>,
     pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
-    pub(in crate::decide::compute) jobs: Vec<KeptSchedule>,
+    #[serde(rename = "jobs")]
+    pub(in crate::decide::compute) schedules: Vec<KeptSchedule>,
     pub(in crate::decide::compute) roles: Vec<Role>,
     pub(in crate::decide::compute) users: Vec<KeptUser>,
     settings: Settings,
@@ -279,7 +280,7 @@ impl Compute {
                 routing: NewRouting { is_routed: routing.is_routed, on_move: routing.on_move },
             }
         };
-        let jobs = self.plans().filter(|plan| plan.schedule.selection == Selection::Customer(name.clone()));
+        let schedules = self.plans().filter(|plan| plan.schedule.selection == Selection::Customer(name.clone()));
         let offered = self.offers.iter().filter(|(_, to)| to.contains(&Some(name.clone())));
         let open = self.policies.iter().filter(|(_, policy)| policy.open_to.contains(name));
         let own = self.servers().filter(|server| server.profile.customer == *name);
@@ -292,7 +293,7 @@ impl Compute {
             customer: name.clone(),
             owned: BTreeSet::new(),
             networks: self.networks().filter(|own| own.customer == *name).map(network).collect(),
-            jobs: Vec::from_iter(jobs.map(|plan| KeptSchedule {
+            schedules: Vec::from_iter(schedules.map(|plan| KeptSchedule {
                 schedule: plan.schedule.clone(),
                 failover: plan.failover,
                 follows_defaults: plan.follows_defaults,

@@ -22,7 +22,8 @@ pub(in crate::decide::compute) const BASE_SNAPSHOTS_PER_TARGET: usize = 2;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Routine {
     /// The name of its job.
-    pub job: String,
+    #[serde(rename = "job")]
+    pub schedule: String,
     /// The run in which the server waits meanwhile.
     pub run: RunId,
     /// The id that its snapshot gets.
@@ -66,9 +67,9 @@ impl Compute {
     pub(in crate::decide::compute) fn newest_replica<'a>(
         &'a self,
         server: &'a Server,
-        job: &str,
+        schedule: &str,
     ) -> Option<&'a RecoveryPoint> {
-        self.replicas(server).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(own) if own == job))
+        self.replicas(server).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(own) if own == schedule))
     }
 
     /// Whether a leftover is a snapshot that a routine copy has displaced.
@@ -86,8 +87,8 @@ impl Compute {
         self.routines.round_at = round.at;
         let mut by_schedule = BTreeMap::<String, Vec<ServerId>>::new();
         for id in &round.servers {
-            if let Some(job) = self.server(*id).and_then(|server| server.safety.copy_job()) {
-                by_schedule.entry(job.clone()).or_default().push(*id);
+            if let Some(schedule) = self.server(*id).and_then(|server| server.safety.copy_schedule()) {
+                by_schedule.entry(schedule.clone()).or_default().push(*id);
             }
         }
         for (schedule, servers) in by_schedule {
@@ -104,10 +105,10 @@ impl Compute {
     pub(super) fn apply_routines_begun(&mut self, begun: &RoutinesBegun) {
         let routine = |id: &ServerId| {
             let server = self.server(*id)?;
-            let job = server.safety.copy_job()?;
-            let (run, base) = (self.plan(job)?.runs.back()?.id, self.newest_replica(server, job)?);
+            let schedule = server.safety.copy_schedule()?;
+            let (run, base) = (self.plan(schedule)?.runs.back()?.id, self.newest_replica(server, schedule)?);
             let routine = Routine {
-                job: job.clone(),
+                schedule: schedule.clone(),
                 run,
                 point: RecoveryPointId::new(derived(run, &id.get())),
                 base: base.id,
@@ -162,7 +163,7 @@ impl Compute {
 
     fn complete_routine(&mut self, id: ServerId, bytes: u32, at: Timestamp) -> Option<Routine> {
         let routine = self.routines.open.remove(&id)?;
-        let plan = self.plans.get_mut(&routine.job)?;
+        let plan = self.plans.get_mut(&routine.schedule)?;
         plan.failing.remove(&id);
         plan.copied_to.insert(id, routine.to.host);
         let run = plan.runs.iter_mut().rfind(|run| run.id == routine.run)?;
@@ -174,9 +175,9 @@ impl Compute {
     }
 
     fn keep_routine_copy(&mut self, id: ServerId, routine: &Routine, at: Timestamp) {
-        let (Some(server), Some(plan)) = (self.server(id), self.plan(&routine.job)) else { return };
+        let (Some(server), Some(plan)) = (self.server(id), self.plan(&routine.schedule)) else { return };
         let Destination::AnyHost(keep) = plan.schedule.destination else { return };
-        let purpose = SnapshotPurpose::Replica(routine.job.clone());
+        let purpose = SnapshotPurpose::Replica(routine.schedule.clone());
         let (place, profile) = (routine.to.clone(), server.profile.clone());
         let point = RecoveryPoint { server: id, id: routine.point, place, purpose, taken_at: routine.at, profile };
         let base = RecoveryPoint {

@@ -251,7 +251,7 @@ impl Rules<'_> {
     fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
         let (mut by_schedule, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new(), Vec::new());
         for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
-            match self.jobs_that_copy(server, batch.order.work.action == BatchAction::Backup) {
+            match self.schedules_that_copy(server, batch.order.work.action == BatchAction::Backup) {
                 Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
                 Ok(plans) => {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();

@@ -176,12 +176,12 @@ impl World {
         }
         let state = self.source.state();
         let datasets = state.datasets().filter(|own| own.place.host == host).map(|own| &own.name);
-        let jobs = state.plans().map(|plan| &plan.schedule);
-        let jobs = jobs.filter(|own| matches!(own.destination, Destination::Host(to, _) if to == host));
+        let schedules = state.plans().map(|plan| &plan.schedule);
+        let schedules = schedules.filter(|own| matches!(own.destination, Destination::Host(to, _) if to == host));
         let images = before
             .images()
             .filter(|own| !own.places.is_empty() && own.places.iter().all(|place| place.host == host));
-        let mut names = datasets.chain(jobs.map(|own| &own.name)).chain(images.map(|own| &own.image.name));
+        let mut names = datasets.chain(schedules.map(|own| &own.name)).chain(images.map(|own| &own.image.name));
         let untold = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
         untold
