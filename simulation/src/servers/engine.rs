@@ -183,11 +183,11 @@ impl Engine {
         self.leases.extend(grant.revoked.iter().map(|server| (*server, (Duration::ZERO, None))));
         let renewed = grant.renewed.iter().map(|(server, _)| server).chain(&grant.released).chain(&grant.revoked);
         let before = BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
-        for fence in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.server)) {
-            let mut gate = before.get(&fence.server).map(|own| own.1).unwrap_or_default();
-            gate.epoch = gate.epoch.max(fence.epoch);
-            gate.renewed_at = gate.renewed_at.max(fence.confirmed_at);
-            self.gates.insert(fence.server, (fence.clone(), gate));
+        for fenced_server in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.server)) {
+            let mut gate = before.get(&fenced_server.server).map(|own| own.1).unwrap_or_default();
+            gate.epoch = gate.epoch.max(fenced_server.epoch);
+            gate.renewed_at = gate.renewed_at.max(fenced_server.confirmed_at);
+            self.gates.insert(fenced_server.server, (fenced_server.clone(), gate));
         }
         Ok(EngineResponse::Leased { unplugs: true })
     }

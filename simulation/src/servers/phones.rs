@@ -109,10 +109,10 @@ impl Engine {
     fn held(&self) -> Vec<LocalServer> {
         let running = self.gates.iter().filter(|(server, _)| self.guests.contains_key(server));
         running
-            .map(|(server, (fence, gate))| LocalServer {
+            .map(|(server, (fenced_server, gate))| LocalServer {
                 server: *server,
-                network: fence.network.clone(),
-                address: fence.address,
+                network: fenced_server.network.clone(),
+                address: fenced_server.address,
                 gate: *gate,
             })
             .collect()

@@ -40,7 +40,7 @@ pub(crate) struct Deadline {
     /// The end of its lease, by the boot clock.
     pub(crate) end: Duration,
     /// If its gateway fences it, this applies instead.
-    pub(crate) fence: Option<FencedServer>,
+    pub(crate) fenced_server: Option<FencedServer>,
 }
 
 /// The numbers under which other processes find a classifier, during one boot.
@@ -144,8 +144,8 @@ impl Classifier {
         // The end comes first, since it applies as soon as the fence has gone.
         let outcome =
             self.deadlines.insert(port, self.kernel_time(deadline.end), 0).map_err(io::Error::other);
-        let outcome = outcome.and_then(|()| match &deadline.fence {
-            Some(fence) => self.set_fence(port, fence, 0),
+        let outcome = outcome.and_then(|()| match &deadline.fenced_server {
+            Some(fenced_server) => self.set_fence(port, fenced_server, 0),
             None if self.fences.get(&port, 0).is_ok() => self.fences.remove(&port).map_err(io::Error::other),
             None => Ok(()),
         });
@@ -154,9 +154,9 @@ impl Classifier {
 
     /// The same for a process beside the service. What the service has set is newer, and stays.
     pub(crate) fn set_first(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
-        match (self.deadlines.insert(port, self.kernel_time(deadline.end), BPF_NOEXIST), &deadline.fence) {
+        match (self.deadlines.insert(port, self.kernel_time(deadline.end), BPF_NOEXIST), &deadline.fenced_server) {
             (Err(error), _) => self.deadlines.get(&port, 0).map(drop).map_err(|_| io::Error::other(error)),
-            (Ok(()), Some(fence)) => self.set_fence(port, fence, BPF_NOEXIST).or(Ok(())),
+            (Ok(()), Some(fenced_server)) => self.set_fence(port, fenced_server, BPF_NOEXIST).or(Ok(())),
             (Ok(()), None) => Ok(()),
         }
     }

@@ -71,7 +71,7 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
     let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
     let port = found.ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?.number;
     // Only the service's classifier knows what the gateway has renewed.
-    let shared = deadline.fence.as_ref().and_then(|_| saved_classifier(directory));
+    let shared = deadline.fenced_server.as_ref().and_then(|_| saved_classifier(directory));
     let mut classifier = shared.map_or_else(|| Classifier::load(1), Ok)?;
     // A classifier that the service has attached meanwhile has the newer deadline.
     let attached =
@@ -163,7 +163,7 @@ impl Deadlines {
         };
         attached.extract_if(.., is_done).for_each(|(port, _)| classifier.forget(port));
         known.into_iter().filter(|port| !present.contains(port)).for_each(|port| classifier.forget(port));
-        classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|own| own.fence.is_some()));
+        classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|own| own.fenced_server.is_some()));
         let mut outcome = Ok(());
         for (server, end) in wanted {
             for port in ports_of(&self.server_dirs.of(server), &links) {

@@ -98,8 +98,8 @@ pub(super) fn boot_id() -> Result<String, Problem> {
 pub(super) fn saved_deadline(directory: &Path, server: ServerId) -> Result<Option<Deadline>, Problem> {
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
     let end = times.ends.iter().find_map(|(leased, end)| (*leased == server).then_some(*end));
-    let fence = times.fenced.into_iter().find(|own| own.server == server);
-    Ok(end.filter(|_| times.unplugs.contains(&server)).map(|end| Deadline { end, fence }))
+    let fenced_server = times.fenced.into_iter().find(|own| own.server == server);
+    Ok(end.filter(|_| times.unplugs.contains(&server)).map(|end| Deadline { end, fenced_server }))
 }
 
 impl ExpiryTimes {
@@ -260,7 +260,7 @@ impl Leases {
         let table = held(&self.current);
         let unplugs = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
         unplugs
-            .map(|(server, lease)| (*server, Deadline { end: lease.end, fence: table.fenced.get(server).cloned() }))
+            .map(|(server, lease)| (*server, Deadline { end: lease.end, fenced_server: table.fenced.get(server).cloned() }))
             .collect()
     }
 

@@ -39,8 +39,8 @@ const fn bytes([low, high]: [u64; 2]) -> [u8; 16] {
 }
 
 impl Classifier {
-    pub(super) fn set_fence(&mut self, port: u32, fence: &FencedServer, flags: u64) -> io::Result<()> {
-        let FencedServer { server, epoch, network, address, confirmed_at } = fence;
+    pub(super) fn set_fence(&mut self, port: u32, fenced_server: &FencedServer, flags: u64) -> io::Result<()> {
+        let FencedServer { server, epoch, network, address, confirmed_at } = fenced_server;
         let mapped = match address {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => *address,
