@@ -4,7 +4,7 @@ use log_format::event::Problem;
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fence, RunConfig};
+use crate::{EpochToken, RunConfig};
 
 /// Who else could run a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,8 @@ pub enum Exclusivity {
 #[serde(deny_unknown_fields)]
 pub struct Startable {
     /// The server and its epoch.
-    pub fence: Fence,
+    #[serde(rename = "fence")]
+    pub epoch_token: EpochToken,
     /// Its settings, with its pool on this host.
     pub definition: RunConfig,
     /// Who else could run it.

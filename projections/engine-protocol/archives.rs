@@ -8,7 +8,7 @@ use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Fence, Manifest};
+use crate::{EpochToken, Manifest};
 
 /// A request about manifests, an import, or a pool that the cluster does not know.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub enum ArchiveRequest {
     StoredServers(String),
     /// Waits until an [`ArchiveSession::Import`] has made this volume, and fails as that session
     /// does. It also fails if no such session is open for a minute.
-    AwaitImport(Fence),
+    AwaitImport(EpochToken),
 }
 
 /// A session that carries a server as one `.tar.zst`.
@@ -42,12 +42,12 @@ pub enum ArchiveSession {
     /// service takes a snapshot of the volume, and removes it afterwards.
     Export(String, Box<Manifest>),
     /// Receives an archive, and makes it this server's volume in this pool once it is whole.
-    Import(String, Fence),
+    Import(String, EpochToken),
     /// The same, but it fails as soon as the server turns out to need a disk of more bytes.
-    ImportWithin(String, Fence, u64),
+    ImportWithin(String, EpochToken, u64),
     /// Receives the root of a machine as a tar archive, and makes it this server's volume in this
     /// pool, with a disk of at most so many bytes. It sends an [`Arrival`] as JSON.
-    MoveIn(String, Fence, Option<u64>),
+    MoveIn(String, EpochToken, Option<u64>),
     /// Sends the [`crate::Listing`] of a container's files.
     List(ServerId),
     /// Receives a later pass for a stopped container, and sends an [`Arrival`] as JSON.
@@ -68,7 +68,7 @@ impl ArchiveSession {
     pub const fn server(&self) -> ServerId {
         match self {
             Self::Export(_, manifest) => manifest.id,
-            Self::Import(_, fence) | Self::ImportWithin(_, fence, _) | Self::MoveIn(_, fence, _) => fence.server,
+            Self::Import(_, epoch_token) | Self::ImportWithin(_, epoch_token, _) | Self::MoveIn(_, epoch_token, _) => epoch_token.server,
             Self::List(server) | Self::Pass { server, .. } => *server,
         }
     }

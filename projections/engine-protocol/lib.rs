@@ -80,8 +80,8 @@ pub const VOLUME_IN_THE_WAY: &str = "an earlier volume of the server is in the w
 /// stores the highest epoch that it has seen, and refuses requests with a lower one. After
 /// [`EngineRequest::Wipe`] it also refuses the same epoch, except for another wipe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Fence {
+#[serde(rename = "Fence", deny_unknown_fields)]
+pub struct EpochToken {
     /// The virtual server that the request is about.
     #[serde(rename = "vps")]
     pub server: ServerId,
@@ -341,7 +341,8 @@ pub enum EngineRequest {
     /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
     MakeVolume {
         /// The virtual server and its epoch.
-        fence: Fence,
+        #[serde(rename = "fence")]
+        epoch_token: EpochToken,
         /// The name of the pool in which the volume is created.
         pool: String,
         /// The template, image or snapshot that the volume is filled from.
@@ -357,7 +358,8 @@ pub enum EngineRequest {
     /// cannot discard what the server has written since.
     ReplaceVolume {
         /// The virtual server, in an epoch that is later than that of its volume.
-        fence: Fence,
+        #[serde(rename = "fence")]
+        epoch_token: EpochToken,
         /// The pool of volume and snapshot.
         pool: String,
         /// The snapshot.
@@ -377,28 +379,28 @@ pub enum EngineRequest {
     /// Starts a virtual server with these settings. A server that already runs is reattached to its
     /// bridge and resumed if necessary. Then its addresses are announced on the network. Answered
     /// by [`EngineResponse::Started`].
-    Start(Fence, RunConfig),
+    Start(EpochToken, RunConfig),
     /// Gives a running container its changed addresses and options, and announces it. A running
     /// machine gets its changed filter and rate limits. Answered by [`EngineResponse::Started`].
-    Reconfigure(Fence, RunConfig),
+    Reconfigure(EpochToken, RunConfig),
     /// Starts a virtual server without a network, and checks whether it stays up and answers SIP.
     /// Then kills it. Answered by [`EngineResponse::Tried`].
     #[serde(rename = "Try")]
-    TestBoot(Fence, RunConfig),
+    TestBoot(EpochToken, RunConfig),
     /// Stops a virtual server, and kills it after the given grace period in seconds. Answered by
     /// [`EngineResponse::Stopped`].
-    Stop(Fence, u32),
+    Stop(EpochToken, u32),
     /// Changes the MAC address of a running container and announces it. Answered by
     /// [`EngineResponse::Started`].
-    SetMac(Fence, Mac),
+    SetMac(EpochToken, Mac),
     /// Removes a virtual server's definition and volume, including leftovers of interrupted
     /// requests. Kills the server if it runs. Its snapshots are kept.
-    Wipe(Fence),
+    Wipe(EpochToken),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
-    Snapshot(Fence, RecoveryPointId),
+    Snapshot(EpochToken, RecoveryPointId),
     /// Asks whether a server's volume still has the data of this snapshot. The time names a round
     /// of copies, for which the pool is flushed once. Answered by [`EngineResponse::Unchanged`].
-    IsUnchanged(Fence, RecoveryPointId, Timestamp),
+    IsUnchanged(EpochToken, RecoveryPointId, Timestamp),
     /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
         /// The virtual server that the snapshot belongs to.
@@ -425,7 +427,7 @@ pub enum EngineRequest {
     Shared(SharedRequest),
     /// Removes the volume in this pool that a move within the host has left. The epoch is that of
     /// the move, and the server runs on. A repetition does nothing.
-    DropVolume(Fence, String),
+    DropVolume(EpochToken, String),
     /// Gives the fence agent its orders. Answered by [`EngineResponse::Findings`].
     Watch(fencing::Orders),
     /// Prepares or starts servers without the cluster.
@@ -439,8 +441,8 @@ impl EngineRequest {
     /// The virtual server whose snapshots this request reads or adds to, if any.
     pub const fn snapshot_owner(&self) -> Option<ServerId> {
         if let Self::CheckRequirements(TargetRequirements { server, .. })
-        | Self::Snapshot(Fence { server, .. }, _)
-        | Self::ReplaceVolume { fence: Fence { server, .. }, .. }
+        | Self::Snapshot(EpochToken { server, .. }, _)
+        | Self::ReplaceVolume { epoch_token: EpochToken { server, .. }, .. }
         | Self::MakeVolume { contents: Contents::Point { of: server, .. }, .. } = self
         {
             Some(*server)
@@ -620,7 +622,8 @@ pub struct TransferRequest {
     #[serde(rename = "job")]
     pub task: TaskId,
     /// The snapshot's virtual server, and that server's epoch.
-    pub fence: Fence,
+    #[serde(rename = "fence")]
+    pub epoch_token: EpochToken,
     /// The snapshot to copy.
     pub point: RecoveryPointId,
     /// The name of the source pool, which holds the snapshot.

@@ -4,7 +4,7 @@ use log_format::event::CpuModel;
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
-use crate::{Fence, RunConfig};
+use crate::{EpochToken, RunConfig};
 
 /// A request to the target of a live move.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub enum MigrationRequest {
     Check(String, Box<Hardware>),
     /// Waits for the end of a [`MigrationSession::Receive`] of this epoch or the one before, and
     /// removes a machine that has not run here. Answered by [`crate::EngineResponse::Arrived`].
-    Conclude(Fence),
+    Conclude(EpochToken),
 }
 
 /// A session of a live move. The host hands the data frames of each side to the other, unread.
@@ -26,16 +26,16 @@ pub enum MigrationSession {
     Describe(ServerId),
     /// Sends a running machine. Once it has let the target go on, the machine stays paused here
     /// until a start in a later epoch.
-    Send(Fence),
+    Send(EpochToken),
     /// Receives a machine, and gives it the filter and the limits of these settings.
-    Receive(Fence, Box<RunConfig>),
+    Receive(EpochToken, Box<RunConfig>),
 }
 
 impl MigrationSession {
     /// The machine that moves.
     pub const fn server(&self) -> ServerId {
         match self {
-            Self::Describe(server) | Self::Send(Fence { server, .. }) | Self::Receive(Fence { server, .. }, _) => *server,
+            Self::Describe(server) | Self::Send(EpochToken { server, .. }) | Self::Receive(EpochToken { server, .. }, _) => *server,
         }
     }
 }

@@ -5,7 +5,7 @@ use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
 use crate::session::GuestPath;
-use crate::{Fence, Manifest, Password, is_default};
+use crate::{EpochToken, Manifest, Password, is_default};
 
 /// How an error begins whose cause is a lost or changed file of a repository.
 pub const DAMAGE_PREFIX: &str = "damage in the repository";
@@ -62,7 +62,8 @@ pub enum RepositoryRequest {
     /// snapshot.
     Restore {
         /// The new server and its epoch.
-        fence: Fence,
+        #[serde(rename = "fence")]
+        epoch_token: EpochToken,
         /// The pool of the new volume.
         pool: String,
         /// The backup.
@@ -85,7 +86,8 @@ pub enum RepositoryRequest {
     /// does by a snapshot.
     Replace {
         /// The server and the epoch of its new volume.
-        fence: Fence,
+        #[serde(rename = "fence")]
+        epoch_token: EpochToken,
         /// The pool of the volume.
         pool: String,
         /// The backup.

@@ -4,14 +4,15 @@ use log_format::event::{CephPool, EngineKind};
 use log_format::ids::{RecoveryPointId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fence, Password};
+use crate::{EpochToken, Password};
 
 /// A server's image in a shared pool, as a host is to connect it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Attachment {
     /// The server and its epoch. Ceph keeps the highest one, which holds for all hosts.
-    pub fence: Fence,
+    #[serde(rename = "fence")]
+    pub epoch_token: EpochToken,
     /// The pool's name on this host.
     pub pool: String,
     /// The server's engine.
@@ -30,7 +31,8 @@ pub struct Attachment {
 #[serde(deny_unknown_fields)]
 pub struct OrphanedImage {
     /// An image that was claimed in a later epoch is left alone.
-    pub fence: Fence,
+    #[serde(rename = "fence")]
+    pub epoch_token: EpochToken,
     /// The shared pool.
     pub pool: String,
     /// `None`: the log names nothing in the image, which is removed whole.
@@ -47,11 +49,11 @@ pub enum SharedRequest {
     MakePool(String, CephPool, Password),
     /// Claims a server's images in this pool, and has Ceph refuse the clients of other hosts.
     /// Answered by [`crate::EngineResponse::Fenced`].
-    Fence(Fence, String),
+    Fence(EpochToken, String),
     /// The same, and then connects the image. A start does that too.
     Attach(Attachment),
     /// Like a wipe, but the data stays in this pool.
-    Detach(Fence, String),
+    Detach(EpochToken, String),
     /// Checks the key and Ceph's settings. Answered by [`crate::EngineResponse::Advice`].
     Examine(String),
     /// Takes an image from a removed host, and removes its volume. Fails with `Missing` if a snapshot

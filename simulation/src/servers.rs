@@ -51,7 +51,7 @@ const LONG_LEASE_SECONDS: u32 = 40;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EngineDefect {
     /// The engine accepts orders of earlier epochs.
-    NoFences,
+    NoEpochCheck,
     /// The engine leaves a server on the network after its lease.
     NoWatchdog,
     /// The store takes a snapshot that it has dropped before.

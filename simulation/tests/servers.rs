@@ -35,7 +35,7 @@ fn servers_hold_through_faults_and_come_to_rest() {
 
 #[test]
 fn an_engine_without_fences_watchdog_or_memory_of_dropped_snapshots_is_found() {
-    for defect in [EngineDefect::NoFences, EngineDefect::NoWatchdog, EngineDefect::DroppedComesBack] {
+    for defect in [EngineDefect::NoEpochCheck, EngineDefect::NoWatchdog, EngineDefect::DroppedComesBack] {
         assert!((1..=100).any(|seed| run_servers(seed, Some(defect), None).is_err()), "{defect:?}");
     }
 }

@@ -18,7 +18,7 @@ use crate::{records, wire};
 /// The subfolder that holds one folder for each defined server.
 pub(crate) const SERVERS: &str = "servers";
 /// The subfolder that holds one file for each server, with the highest epoch seen for it.
-pub(crate) const FENCES: &str = "fences";
+pub(crate) const EPOCHS: &str = "fences";
 /// The subfolder that caches templates that take long to build.
 pub(crate) const CACHE: &str = "cache";
 /// The subfolder into which root puts the hooks of networks.
@@ -48,7 +48,7 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
         }
     }
     fs::set_permissions(&real, Permissions::from_mode(0o711)).failed_to(&make)?;
-    for name in [SERVERS, FENCES, CACHE, HOOKS] {
+    for name in [SERVERS, EPOCHS, CACHE, HOOKS] {
         DirBuilder::new().recursive(true).mode(0o700).create(real.join(name)).failed_to(&make)?;
     }
     Ok(real)

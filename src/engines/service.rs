@@ -19,7 +19,7 @@ mod connection;
 mod counters;
 mod deadlines;
 mod exec;
-mod fences;
+mod epochs;
 mod fencing;
 mod files;
 mod filters;
@@ -81,7 +81,7 @@ use self::busiest::Busiest;
 use self::counters::DiskCounts;
 use self::deadlines::Deadlines;
 pub use self::deadlines::set_port_deadline;
-use self::fences::Fences;
+use self::epochs::Epochs;
 use self::filters::Filters;
 use self::floods::Floods;
 use self::leases::Leases;
@@ -135,7 +135,7 @@ pub(crate) struct Service {
     server_dirs: ServerDirs,
     user: User,
     pools: Pools,
-    fences: Fences,
+    epochs: Epochs,
     leases: Arc<Leases>,
     deadlines: Deadlines,
     fence_agent: fencing::FenceAgent,
@@ -219,7 +219,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         shutdown: Shutdown::open(&directory)?,
         server_dirs,
         user,
-        fences: Fences::new(directory.join(folder::FENCES)),
+        epochs: Epochs::new(directory.join(folder::EPOCHS)),
         leases,
         pools: Pools::open(&directory)?,
         locks: ServerLocks::default(),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use engine_protocol::{Fence, RunConfig, Startable, Exclusivity};
+use engine_protocol::{EpochToken, RunConfig, Startable, Exclusivity};
 use log_format::event::{BackupExclusion, TaskKind, OwnRules, Step, ServerSpec};
 use log_format::ids::HostId;
 
@@ -30,9 +30,9 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
             (!compute.is_shared(&server.place) && !compute.is_outdated(point)).then_some(())?;
             (&point.place.pool, Exclusivity::Standby(server.place.host, point.id))
         };
-        let fence = Fence { server: server.id, epoch: server.epoch };
+        let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
         let is_wanted = server.is_on && compute.taken_over_by(server.id).is_none() && !in_doubt.contains(&server.id);
-        is_wanted.then(|| Startable { fence, definition: run_config(compute, &server.profile, pool), exclusivity })
+        is_wanted.then(|| Startable { epoch_token, definition: run_config(compute, &server.profile, pool), exclusivity })
     };
     compute.servers().filter_map(entry).collect()
 }
@@ -40,7 +40,7 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
 /// The report about a server that a person has started on a host from a recovery point; `None`:
 /// the log knows of that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
-    let (Exclusivity::Standby(holder, _), server) = (started.exclusivity, started.fence.server) else { return None };
+    let (Exclusivity::Standby(holder, _), server) = (started.exclusivity, started.epoch_token.server) else { return None };
     let pool = started.definition.pool.clone();
     let ran = match compute.server(server) {
         Some(_) => FencingReport::RanAlone { server, pool, holder },

@@ -4,7 +4,7 @@ use engine_protocol::{ImportResult, HealthProbe, EngineRequest, NicConfig, RunCo
 use ipnet::IpNet;
 use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, ServerSpec};
 
-use super::servers::{Action, restore_test_copy_fence, fence, run_config};
+use super::servers::{Action, restore_test_epoch_token, epoch_token, run_config};
 use crate::decide::{Compute, Task, Server};
 
 pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> {
@@ -12,7 +12,7 @@ pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> 
     // A question to a machine changes its port, so only one that has a check gets it.
     let may_ask = server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
     let probe = health_probe_of(compute, server, compute.health_check_of_copy(server.id, &server.profile)).filter(|_| may_ask);
-    Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(fence(compute, server.id)?, task.snapshot_point())))
+    Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(epoch_token(compute, server.id)?, task.snapshot_point())))
 }
 
 /// What a host asks one of its servers for a check; `None` if that is none.
@@ -40,7 +40,7 @@ pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest>
         point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == ImportResult::ORIGIN;
     let check = compute.health_check_of_copy(task.server()?, &profile);
     definition.test_health_check = Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
-    Some(EngineRequest::TestBoot(restore_test_copy_fence(task), definition))
+    Some(EngineRequest::TestBoot(restore_test_epoch_token(task), definition))
 }
 
 /// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a

@@ -410,15 +410,15 @@ fn action_after_renewal(
         (Action::StartLeased(_), Err(problem)) if problem.code == ProblemCode::EnginesUnreachable => {
             planned.report(Err(problem)).map(Action::Report)
         }
-        (Action::StartLeased(start @ EngineRequest::Start(fence, _)), renewal) => {
-            let needs_no_lease = at.compute.server(fence.server).is_some_and(|server| {
+        (Action::StartLeased(start @ EngineRequest::Start(epoch_token, _)), renewal) => {
+            let needs_no_lease = at.compute.server(epoch_token.server).is_some_and(|server| {
                 !at.compute.has_lease(server) || (planned.is_start && !at.compute.is_leased(server))
             });
             let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
             (may_run && may_start(at.compute, start)).then(|| planned.action.clone())
         }
-        (Action::Both(EngineRequest::Stop(fence, _), second), Err(_)) => {
-            Some(Action::Both(EngineRequest::Stop(*fence, 0), second.clone()))
+        (Action::Both(EngineRequest::Stop(epoch_token, _), second), Err(_)) => {
+            Some(Action::Both(EngineRequest::Stop(*epoch_token, 0), second.clone()))
         }
         (_, Err(problem)) => planned.report_step(Err(problem)).map(Action::Report),
         (action, Ok(())) => Some(action.clone()),

@@ -5,7 +5,7 @@ use log_format::event::{Destination, TaskKind, Step, StoreKind};
 use log_format::ids::RecoveryPointId;
 
 use super::manifests::Manifests;
-use super::servers::{restore_test_copy_fence, fence};
+use super::servers::{restore_test_epoch_token, epoch_token};
 use crate::decide::{Compute, Task};
 
 /// The work of one step outside the cluster.
@@ -70,7 +70,7 @@ const fn limit_of(task: &Task) -> Option<u32> {
 fn transfer(compute: &Compute, task: &Task, point: RecoveryPointId, base: Option<RecoveryPointId>) -> Option<TransferRequest> {
     Some(TransferRequest {
         task: task.id,
-        fence: fence(compute, task.server()?)?,
+        epoch_token: epoch_token(compute, task.server()?)?,
         point,
         from_pool: task.at.pool.clone(),
         to_host: task.at.host,
@@ -99,16 +99,16 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
         Some(RepositoryRequest::Find { server: task.server()?, pool, point: task.source_point()? })
     } else if step == Step::ReplaceVolume {
         Some(RepositoryRequest::Replace {
-            fence: fence(compute, task.server()?)?,
+            epoch_token: epoch_token(compute, task.server()?)?,
             pool,
             point: task.source_point()?,
         })
     } else {
         let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
-        let fence = if is_restore_test { restore_test_copy_fence(task) } else { fence(compute, task.server()?)? };
+        let epoch_token = if is_restore_test { restore_test_epoch_token(task) } else { epoch_token(compute, task.server()?)? };
         let point = task.source_point().filter(|_| step == Step::MakeVolume)?;
         Some(RepositoryRequest::Restore {
-            fence,
+            epoch_token,
             pool,
             point,
             has_new_owner: compute.restores_for_new_owner(task),

@@ -17,15 +17,15 @@ pub fn before(
     ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
     let task = if let ActionKey::Step(task, ..) = planned.name { compute.task(task) } else { None };
-    let (fence, grace) = if let EngineRequest::Stop(fence, grace) = order {
-        task.is_none_or(|task| task.work != TaskKind::Delete).then_some((fence, Some(*grace)))?
-    } else if let EngineRequest::Start(fence, _) = order {
-        (planned.is_start || task.is_some()).then_some((fence, None))?
+    let (epoch_token, grace) = if let EngineRequest::Stop(epoch_token, grace) = order {
+        task.is_none_or(|task| task.work != TaskKind::Delete).then_some((epoch_token, Some(*grace)))?
+    } else if let EngineRequest::Start(epoch_token, _) = order {
+        (planned.is_start || task.is_some()).then_some((epoch_token, None))?
     } else {
         return None;
     };
     // The phones of a server that a site runs should notice at once, since nothing wakes them there.
-    let server = compute.server(fence.server).filter(|server| compute.taken_over_by(server.id).is_none())?;
+    let server = compute.server(epoch_token.server).filter(|server| compute.taken_over_by(server.id).is_none())?;
     let ports = ports(server);
     if let Some(grace) = grace {
         compute.is_telephone_system(server).then(|| request(server, ports, grace.saturating_add(KILL_SECONDS)))

@@ -13,7 +13,7 @@ use super::checks::{probed_snapshot, test_boot};
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Task, Report, Routine, RoutineResult, Run, ScheduleState, Server};
 use engine_protocol::{
-    ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, TargetRequirements,
+    ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, EpochToken, GuestSetup, MigrationRequest, TargetRequirements,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
@@ -93,7 +93,7 @@ pub struct LiveMove {
     /// The host that runs the machine.
     pub from: HostId,
     /// The machine, and the epoch of its move.
-    pub fence: Fence,
+    pub epoch_token: EpochToken,
     /// The machine's settings, with its pool at the target.
     pub definition: RunConfig,
 }
@@ -175,12 +175,12 @@ impl PlannedAction {
     /// The server that the action starts or takes a snapshot of. Its host first reports the
     /// snapshots that its pool lacks, since the pool may have gone back in time.
     pub const fn uses_volume_of(&self) -> Option<ServerId> {
-        if let Action::Routine(TransferRequest { fence, .. })
-        | Action::Request(EngineRequest::Snapshot(fence, _), _)
-        | Action::Probed(.., EngineRequest::Snapshot(fence, _))
-        | Action::Both(_, EngineRequest::Snapshot(fence, _)) = &self.action
+        if let Action::Routine(TransferRequest { epoch_token, .. })
+        | Action::Request(EngineRequest::Snapshot(epoch_token, _), _)
+        | Action::Probed(.., EngineRequest::Snapshot(epoch_token, _))
+        | Action::Both(_, EngineRequest::Snapshot(epoch_token, _)) = &self.action
         {
-            Some(fence.server)
+            Some(epoch_token.server)
         } else if let (ActionKey::Power(server), true) = (&self.name, self.is_start) {
             Some(*server)
         } else {
@@ -226,7 +226,7 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
 /// elsewhere, so it kills those that it runs. Their data stays.
 pub(super) fn actions_after_removal(compute: &Compute, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let stop = |found: &Running| {
-        let stop = EngineRequest::Stop(fence(compute, found.server)?, 0);
+        let stop = EngineRequest::Stop(epoch_token(compute, found.server)?, 0);
         Some(PlannedAction::new(ActionKey::Power(found.server), Action::Request(stop, None)))
     };
     running.into_iter().flatten().filter_map(stop).collect()
@@ -275,7 +275,7 @@ pub fn priority_of(compute: &Compute, task: TaskId) -> Priority {
 fn routine_transfer(server: ServerId, routine: &Routine) -> TransferRequest {
     TransferRequest {
         task: TaskId::new(routine.point.get()),
-        fence: Fence { server, epoch: routine.epoch },
+        epoch_token: EpochToken { server, epoch: routine.epoch },
         point: routine.point,
         from_pool: routine.from.pool.clone(),
         to_host: routine.to.host,
@@ -291,7 +291,7 @@ fn plan_routine(server: ServerId, routine: &Routine) -> PlannedAction {
     if routine.has_changed {
         return PlannedAction::new(ActionKey::Routine(server, routine.run), Action::Routine(transfer));
     }
-    let question = EngineRequest::IsUnchanged(transfer.fence, routine.base, routine.at);
+    let question = EngineRequest::IsUnchanged(transfer.epoch_token, routine.base, routine.at);
     PlannedAction::new(ActionKey::DetectChanges(server, routine.run), Action::Request(question, None))
 }
 
@@ -318,7 +318,7 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
     };
     Some(TransferRequest {
         task: task.id,
-        fence: fence(compute, server)?,
+        epoch_token: epoch_token(compute, server)?,
         point,
         from_pool: task.at.pool.clone(),
         to_host: to.host,
@@ -336,7 +336,7 @@ fn returning_transfer(compute: &Compute, task: &Task) -> Option<TransferRequest>
     };
     Some(TransferRequest {
         task: task.id,
-        fence: fence(compute, task.server()?)?,
+        epoch_token: epoch_token(compute, task.server()?)?,
         point: *point,
         from_pool: from.pool.clone(),
         to_host: task.at.host,
@@ -421,7 +421,7 @@ fn repository_step(task: &Task, step: Step) -> Option<Action> {
 
 /// The action of a step that only a shared pool has, or that differs there.
 fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
-    let (own, server) = (|| fence(compute, task.server()?), || compute.server(task.server()?));
+    let (own, server) = (|| epoch_token(compute, task.server()?), || compute.server(task.server()?));
     let order = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
             let make = SharedRequest::MakePool(task.at.pool.clone(), ceph.0.clone(), Password(String::new()));
@@ -455,7 +455,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
         (Step::Fence, work) => {
             EngineRequest::Shared(SharedRequest::Fence(own()?, work.target()?.pool.clone()))
         }
-        (Step::Attach, TaskKind::RestoreTest { .. }) => shared::attach_for(compute, task, restore_test_copy_fence(task))?,
+        (Step::Attach, TaskKind::RestoreTest { .. }) => shared::attach_for(compute, task, restore_test_epoch_token(task))?,
         (Step::Attach, _) => shared::attach_for(compute, task, own()?)?,
         (Step::Detach, _) => shared::detach(own()?, &task.at),
         _ => return None,
@@ -465,7 +465,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
 
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each step")]
 fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
-    let (own, server) = (|| fence(compute, task.server()?), || compute.server(task.server()?));
+    let (own, server) = (|| epoch_token(compute, task.server()?), || compute.server(task.server()?));
     let order = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { kind, site }) => {
             EngineRequest::MakePool { name: task.at.pool.clone(), kind: *kind, site: site.clone() }
@@ -475,7 +475,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         }
         (Step::Snapshot, TaskKind::Copy { .. }) => return probed_snapshot(compute, task),
         (Step::Snapshot, _) | (Step::LastSnapshot, TaskKind::Rollback { .. }) => {
-            EngineRequest::Snapshot(fence(compute, task.reads()?)?, task.point())
+            EngineRequest::Snapshot(epoch_token(compute, task.reads()?)?, task.point())
         }
         (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, task.second_point()),
         (Step::LastSnapshot, TaskKind::Takeover { .. }) => return last_snapshot_of_takeover(compute, task),
@@ -532,7 +532,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         },
         (Step::ReplaceVolume | Step::RecoverVolume, _) => {
             let point = if step == Step::ReplaceVolume { task.source_point()? } else { task.point() };
-            EngineRequest::ReplaceVolume { fence: own()?, pool: task.at.pool.clone(), point }
+            EngineRequest::ReplaceVolume { epoch_token: own()?, pool: task.at.pool.clone(), point }
         }
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _)
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
@@ -542,11 +542,11 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
 
 fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
     let server = compute.server(task.server()?)?;
-    let fence = fence(compute, server.id)?;
-    let snapshot = EngineRequest::Snapshot(fence, task.last_point());
+    let epoch_token = epoch_token(compute, server.id)?;
+    let snapshot = EngineRequest::Snapshot(epoch_token, task.last_point());
     // If the lease has ended before the stop did, the server may still be shutting down.
     if task.output_of(Step::Stop) == Some(&Output::Lapsed) {
-        return Some(Action::Both(EngineRequest::Stop(fence, grace_in(compute, task, server)), snapshot));
+        return Some(Action::Both(EngineRequest::Stop(epoch_token, grace_in(compute, task, server)), snapshot));
     }
     Some(Action::Request(snapshot, None))
 }
@@ -562,8 +562,8 @@ fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
 /// What a live move brings to its target. The source sends a machine only for such a move.
 pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
     let (server, to) = (compute.server(task.server()?)?, task.work.target()?);
-    let fence = Fence { server: server.id, epoch: task.epoch };
-    Some(LiveMove { from: task.at.host, fence, definition: run_config(compute, &server.profile, &to.pool) })
+    let epoch_token = EpochToken { server: server.id, epoch: task.epoch };
+    Some(LiveMove { from: task.at.host, epoch_token, definition: run_config(compute, &server.profile, &to.pool) })
 }
 
 /// What the host must have on which a job starts its server. A takeover goes on with too little
@@ -579,36 +579,36 @@ fn target_requirements(compute: &Compute, task: &Task, server: &Server) -> Targe
 
 fn start_request(compute: &Compute, server: &Server) -> EngineRequest {
     EngineRequest::Start(
-        Fence { server: server.id, epoch: server.epoch },
+        EpochToken { server: server.id, epoch: server.epoch },
         run_config(compute, &server.profile, &server.place.pool),
     )
 }
 
-pub(super) fn fence(compute: &Compute, server: ServerId) -> Option<Fence> {
-    Some(Fence { server, epoch: compute.server(server)?.epoch })
+pub(super) fn epoch_token(compute: &Compute, server: ServerId) -> Option<EpochToken> {
+    Some(EpochToken { server, epoch: compute.server(server)?.epoch })
 }
 
-pub(super) const fn restore_test_copy_fence(task: &Task) -> Fence {
-    Fence { server: task.restore_test_copy_id(), epoch: Epoch::new(1) }
+pub(super) const fn restore_test_epoch_token(task: &Task) -> EpochToken {
+    EpochToken { server: task.restore_test_copy_id(), epoch: Epoch::new(1) }
 }
 
 fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
-    let (fence, of) = (Fence { server: task.server()?, epoch: task.epoch }, task.reads()?);
+    let (epoch_token, of) = (EpochToken { server: task.server()?, epoch: task.epoch }, task.reads()?);
     let from = |point: RecoveryPointId| Contents::Point { of, point };
-    let (fence, contents, secret) = match &task.work {
+    let (epoch_token, contents, secret) = match &task.work {
         TaskKind::Create { source, password, .. } => {
             let contents = match source {
                 Source::Template(name) => Contents::Template(name.clone()),
                 Source::Image(path) => Contents::Image(path.clone()),
                 Source::Added(image) => Contents::Added(*image),
             };
-            (fence, contents, password.clone())
+            (epoch_token, contents, password.clone())
         }
-        TaskKind::Clone { .. } => (fence, from(task.point()), None),
-        TaskKind::Move { .. } => (fence, from(task.last_point()), None),
-        TaskKind::Takeover { .. } if task.has_sent_last_changes() => (fence, from(task.last_point()), None),
-        TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => (fence, from(*point), None),
-        TaskKind::RestoreTest { point } => (restore_test_copy_fence(task), from(*point), None),
+        TaskKind::Clone { .. } => (epoch_token, from(task.point()), None),
+        TaskKind::Move { .. } => (epoch_token, from(task.last_point()), None),
+        TaskKind::Takeover { .. } if task.has_sent_last_changes() => (epoch_token, from(task.last_point()), None),
+        TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => (epoch_token, from(*point), None),
+        TaskKind::RestoreTest { point } => (restore_test_epoch_token(task), from(*point), None),
         TaskKind::MakePool { .. }
         | TaskKind::ChangePool(_)
         | TaskKind::Delete
@@ -626,14 +626,14 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
     let pool = task.work.target().unwrap_or(&task.at).pool.clone();
     let is_about_disk =
         |option: &&ServerOption| matches!(option, ServerOption::Disk(_) | ServerOption::Uefi(_) | ServerOption::Iso(_));
-    let machine = compute.server(fence.server).filter(|server| server.profile.engine == EngineKind::Qemu);
+    let machine = compute.server(epoch_token.server).filter(|server| server.profile.engine == EngineKind::Qemu);
     let options =
         machine.iter().flat_map(|server| &server.profile.options).filter(is_about_disk).cloned().collect();
     let is_clone = matches!(task.work, TaskKind::Clone { .. });
     let source = compute
-        .source_server(fence.server)
+        .source_server(epoch_token.server)
         .filter(|_| machine.is_some() && matches!(task.work, TaskKind::Restore { .. }));
-    let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(fence.server)));
+    let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(epoch_token.server)));
     let setup = GuestSetup {
         is_clone,
         has_new_owner: compute.restores_for_new_owner(task),
@@ -642,7 +642,7 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
         options,
         ..GuestSetup::default()
     };
-    Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup }, secret))
+    Some(Action::Request(EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup }, secret))
 }
 
 /// The settings with which the engine service runs a server.
@@ -694,18 +694,18 @@ fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Runnin
     if tasks.any(Task::controls_start_and_stop) {
         return None;
     }
-    let (fence, known) = (Fence { server: server.id, epoch: server.epoch }, &server.condition.0);
+    let (epoch_token, known) = (EpochToken { server: server.id, epoch: server.epoch }, &server.condition.0);
     let is_shared = compute.is_shared(&server.place);
     let tell = |condition| Action::Report(Report::Condition { server: server.id, generation: server.generation, condition });
     let action = match (server.is_on, running, server.profile.nics.first()) {
         (true, Some(_), _) if server.is_outdated => Action::Request(
-            EngineRequest::Reconfigure(fence, run_config(compute, &server.profile, &server.place.pool)),
+            EngineRequest::Reconfigure(epoch_token, run_config(compute, &server.profile, &server.place.pool)),
             None,
         ),
         // The server already runs under its lease, so repairing it needs no majority.
         (true, Some(running), _) if running.is_impaired => Action::Request(start_request(compute, server), None),
         (true, Some(_), Some(nic)) if server.is_mac_live => {
-            Action::Request(EngineRequest::SetMac(fence, nic.mac), None)
+            Action::Request(EngineRequest::SetMac(epoch_token, nic.mac), None)
         }
         (true, Some(running), _) if server.is_reconciled && *known == Condition::Running(running.mac) => {
             return None;
@@ -722,9 +722,9 @@ fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Runnin
         (true, None, _) => Action::Request(start_request(compute, server), None),
         (false, None, _) if server.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) if is_shared && (running.is_none() || shared::may_run_unattached(compute, server)) => {
-            Action::Both(shared::attach_again(server), EngineRequest::Stop(fence, server.stop_grace))
+            Action::Both(shared::attach_again(server), EngineRequest::Stop(epoch_token, server.stop_grace))
         }
-        (false, ..) => Action::Request(EngineRequest::Stop(fence, server.stop_grace), None),
+        (false, ..) => Action::Request(EngineRequest::Stop(epoch_token, server.stop_grace), None),
     };
     let is_restart = server.is_on && running.is_none() && matches!(known, Condition::Running(_));
     Some(PlannedAction {
@@ -755,16 +755,16 @@ fn plan_leftover_removal(
         LeftoverKind::Diverged(epoch, point)
             if compute.is_shared(&place)
                 && !runs()?
-                && let Some(attach) = shared::attach_abandoned(compute, Fence { server, epoch }, &place) =>
+                && let Some(attach) = shared::attach_abandoned(compute, EpochToken { server, epoch }, &place) =>
         {
-            Action::Both(attach, EngineRequest::Snapshot(Fence { server, epoch }, point))
+            Action::Both(attach, EngineRequest::Snapshot(EpochToken { server, epoch }, point))
         }
-        LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { server, epoch }), None),
+        LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(EpochToken { server, epoch }), None),
         LeftoverKind::Attachment(epoch) => {
-            Action::Request(shared::detach(Fence { server, epoch }, &place), None)
+            Action::Request(shared::detach(EpochToken { server, epoch }, &place), None)
         }
         LeftoverKind::SecondVolume(epoch) => {
-            Action::Request(EngineRequest::DropVolume(Fence { server, epoch }, place.pool), None)
+            Action::Request(EngineRequest::DropVolume(EpochToken { server, epoch }, place.pool), None)
         }
         LeftoverKind::Image(epoch, _) => Action::Request(shared::inherit(compute, leftover, epoch)?, None),
         LeftoverKind::Snapshot(_) if shared::may_be_detached(compute, leftover) => return None,
@@ -773,8 +773,8 @@ fn plan_leftover_removal(
             // unless the kernel can keep it off the network while it stops.
             let unplugs = compute.leases_of(place.host).policy.unplugs;
             let grace = compute.server(server).filter(|_| unplugs).map_or(0, |server| server.profile.grace_seconds);
-            let fence = Fence { server, epoch };
-            Action::Both(EngineRequest::Stop(fence, grace), EngineRequest::Snapshot(fence, point))
+            let epoch_token = EpochToken { server, epoch };
+            Action::Both(EngineRequest::Stop(epoch_token, grace), EngineRequest::Snapshot(epoch_token, point))
         }
         LeftoverKind::Snapshot(point) => {
             // Keep the snapshot while a job may use it as a transfer's base or to create a volume.

@@ -1,23 +1,23 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
-use engine_protocol::{Attachment, EngineRequest, Fence, OrphanedImage, SharedRequest};
+use engine_protocol::{Attachment, EngineRequest, EpochToken, OrphanedImage, SharedRequest};
 use log_format::event::{Condition, TaskKind, Leftover, LeftoverKind, PoolRef, Step, ServerOption, ServerSpec};
 use log_format::ids::{Epoch, HostId, ServerId};
 
 use crate::decide::{Compute, Task, Server};
 
-fn attachment(fence: Fence, place: &PoolRef, profile: &ServerSpec) -> Attachment {
+fn attachment(epoch_token: EpochToken, place: &PoolRef, profile: &ServerSpec) -> Attachment {
     let (pool, disk_bytes) =
         (place.pool.clone(), ServerOption::disk_bytes(&profile.options).copied().unwrap_or(0));
-    Attachment { fence, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
+    Attachment { epoch_token, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
 }
 
 /// The request of a job's step `Attach`, for the server or the drill's copy with this fence.
-pub(super) fn attach_for(compute: &Compute, task: &Task, fence: Fence) -> Option<EngineRequest> {
+pub(super) fn attach_for(compute: &Compute, task: &Task, epoch_token: EpochToken) -> Option<EngineRequest> {
     let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
     let booted = compute.point_booted_by(task).filter(|_| is_restore_test);
     let profile = booted.map(|point| &point.profile).or(task.profile.as_ref())?;
-    let usual = attachment(fence, task.work.target().unwrap_or(&task.at), profile);
+    let usual = attachment(epoch_token, task.work.target().unwrap_or(&task.at), profile);
     Some(EngineRequest::Shared(SharedRequest::Attach(Attachment {
         is_new: !task.keeps_volume(),
         is_restore_test,
@@ -27,23 +27,23 @@ pub(super) fn attach_for(compute: &Compute, task: &Task, fence: Fence) -> Option
 
 /// Gives a server's host the image back, which a move that was undone may have taken.
 pub(super) fn attach_again(server: &Server) -> EngineRequest {
-    let fence = Fence { server: server.id, epoch: server.epoch };
-    EngineRequest::Shared(SharedRequest::Attach(attachment(fence, &server.place, &server.profile)))
+    let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
+    EngineRequest::Shared(SharedRequest::Attach(attachment(epoch_token, &server.place, &server.profile)))
 }
 
 /// The same for a volume that was left behind; `None`: its settings went with its partition.
-pub(super) fn attach_abandoned(compute: &Compute, fence: Fence, place: &PoolRef) -> Option<EngineRequest> {
-    let (_, profile) = compute.abandoned_on(place.host).find(|(server, _)| *server == fence.server)?;
-    Some(EngineRequest::Shared(SharedRequest::Attach(attachment(fence, place, profile))))
+pub(super) fn attach_abandoned(compute: &Compute, epoch_token: EpochToken, place: &PoolRef) -> Option<EngineRequest> {
+    let (_, profile) = compute.abandoned_on(place.host).find(|(server, _)| *server == epoch_token.server)?;
+    Some(EngineRequest::Shared(SharedRequest::Attach(attachment(epoch_token, place, profile))))
 }
 
-pub(super) fn detach(fence: Fence, place: &PoolRef) -> EngineRequest {
-    EngineRequest::Shared(SharedRequest::Detach(fence, place.pool.clone()))
+pub(super) fn detach(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
+    EngineRequest::Shared(SharedRequest::Detach(epoch_token, place.pool.clone()))
 }
 
-pub(super) fn discard(fence: Fence, place: &PoolRef) -> EngineRequest {
+pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
     let pool = place.pool.clone();
-    EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage { fence, pool, engine: None, keep_as: None }))
+    EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage { epoch_token, pool, engine: None, keep_as: None }))
 }
 
 /// `None`: the host has yet to give up its own earlier connection to that image.
@@ -56,7 +56,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
     let kept = compute.points_of(*server).iter().find(|point| point.place == *place).map(|point| &point.profile);
     (!is_attached).then(|| {
         EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
-            fence: Fence { server: *server, epoch },
+            epoch_token: EpochToken { server: *server, epoch },
             pool: place.pool.clone(),
             engine: abandoned.or(kept).map(|profile| profile.engine),
             keep_as: remains.kept_as(),

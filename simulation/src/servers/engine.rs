@@ -13,7 +13,7 @@ use std::time::Duration;
 use engine_protocol::fencing::agent::Agent;
 use engine_protocol::fencing::{FencedServer, LeaseGate};
 use engine_protocol::{
-    ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig,
+    ArchiveRequest, Contents, EngineRequest, EngineResponse, EpochToken, LeaseGrant, MigrationRequest, RunConfig,
     Running, SharedRequest, Startable,
 };
 use log_format::event::{
@@ -46,7 +46,7 @@ pub(super) struct Engine {
     pub(super) late: Vec<Flight>,
     pools: BTreeSet<String>,
     /// The highest epoch of each server, and whether it was wiped in it.
-    fences: BTreeMap<ServerId, (Epoch, bool)>,
+    epochs: BTreeMap<ServerId, (Epoch, bool)>,
     /// The end of each lease, and the grace period within which the service then stops the server;
     /// `None`: the kernel unplugs it instead.
     leases: BTreeMap<ServerId, (Duration, Option<Duration>)>,
@@ -223,18 +223,18 @@ impl Engine {
         })
     }
 
-    pub(super) fn admit(&mut self, fence: Fence) -> Result<(), Problem> {
-        self.pass_fence(fence, false)
+    pub(super) fn admit(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
+        self.check_epoch_token(epoch_token, false)
     }
 
     /// Snapshots outlive their volume, so a stream passes in the epoch of a wipe.
-    pub(super) fn admit_stream(&mut self, fence: Fence) -> Result<(), Problem> {
-        if self.fences.get(&fence.server) == Some(&(fence.epoch, true)) { Ok(()) } else { self.admit(fence) }
+    pub(super) fn admit_stream(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
+        if self.epochs.get(&epoch_token.server) == Some(&(epoch_token.epoch, true)) { Ok(()) } else { self.admit(epoch_token) }
     }
 
-    fn pass_fence(&mut self, Fence { server, epoch }: Fence, is_wipe: bool) -> Result<(), Problem> {
-        let known = self.fences.entry(server).or_default();
-        if (epoch, is_wipe) < *known && self.defect != Some(EngineDefect::NoFences) {
+    fn check_epoch_token(&mut self, EpochToken { server, epoch }: EpochToken, is_wipe: bool) -> Result<(), Problem> {
+        let known = self.epochs.entry(server).or_default();
+        if (epoch, is_wipe) < *known && self.defect != Some(EngineDefect::NoEpochCheck) {
             return Err(problem(ProblemCode::Fenced));
         }
         *known = (epoch, is_wipe);
@@ -245,39 +245,39 @@ impl Engine {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each request")]
     pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
-            EngineRequest::MakeVolume { fence, pool, setup, .. } => {
-                self.draft(ceph, *fence, pool, setup.is_second_volume).map(drop)
+            EngineRequest::MakeVolume { epoch_token, pool, setup, .. } => {
+                self.draft(ceph, *epoch_token, pool, setup.is_second_volume).map(drop)
             }
-            EngineRequest::ReplaceVolume { fence, pool, point } => {
-                self.remove_replaced_volume(ceph, *fence, pool, *point)
+            EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
+                self.remove_replaced_volume(ceph, *epoch_token, pool, *point)
             }
-            EngineRequest::Wipe(fence) if self.borrowed.iter().any(|own| own.fence.server == fence.server) => {
+            EngineRequest::Wipe(epoch_token) if self.borrowed.iter().any(|own| own.epoch_token.server == epoch_token.server) => {
                 Err(problem(ProblemCode::Invalid))
             }
-            EngineRequest::Wipe(fence) | EngineRequest::Shared(SharedRequest::Detach(fence, _)) => {
-                self.pass_fence(*fence, true)?;
-                self.guests.remove(&fence.server);
-                self.handed_over.remove(&fence.server);
-                self.arrived.remove(&fence.server);
+            EngineRequest::Wipe(epoch_token) | EngineRequest::Shared(SharedRequest::Detach(epoch_token, _)) => {
+                self.check_epoch_token(*epoch_token, true)?;
+                self.guests.remove(&epoch_token.server);
+                self.handed_over.remove(&epoch_token.server);
+                self.arrived.remove(&epoch_token.server);
                 Ok(())
             }
-            EngineRequest::Start(fence, _) | EngineRequest::Stop(fence, _) => {
-                self.admit(*fence)?;
-                self.handed_over.retain(|server, epoch| *server != fence.server || fence.epoch <= *epoch);
-                if self.handed_over.contains_key(&fence.server) {
+            EngineRequest::Start(epoch_token, _) | EngineRequest::Stop(epoch_token, _) => {
+                self.admit(*epoch_token)?;
+                self.handed_over.retain(|server, epoch| *server != epoch_token.server || epoch_token.epoch <= *epoch);
+                if self.handed_over.contains_key(&epoch_token.server) {
                     Err(problem(ProblemCode::EngineFailed))
                 } else {
                     Ok(())
                 }
             }
-            EngineRequest::Shared(SharedRequest::Attach(wanted)) => self.admit(wanted.fence),
-            EngineRequest::Reconfigure(fence, _)
-            | EngineRequest::Shared(SharedRequest::Fence(fence, _))
-            | EngineRequest::TestBoot(fence, _)
-            | EngineRequest::Migration(MigrationRequest::Conclude(fence))
-            | EngineRequest::SetMac(fence, _)
-            | EngineRequest::IsUnchanged(fence, ..)
-            | EngineRequest::Snapshot(fence, _) => self.admit(*fence),
+            EngineRequest::Shared(SharedRequest::Attach(wanted)) => self.admit(wanted.epoch_token),
+            EngineRequest::Reconfigure(epoch_token, _)
+            | EngineRequest::Shared(SharedRequest::Fence(epoch_token, _))
+            | EngineRequest::TestBoot(epoch_token, _)
+            | EngineRequest::Migration(MigrationRequest::Conclude(epoch_token))
+            | EngineRequest::SetMac(epoch_token, _)
+            | EngineRequest::IsUnchanged(epoch_token, ..)
+            | EngineRequest::Snapshot(epoch_token, _) => self.admit(*epoch_token),
             EngineRequest::Version
             | EngineRequest::Capabilities
             | EngineRequest::Observe
@@ -336,9 +336,9 @@ impl Engine {
         match order {
             EngineRequest::AddImage { .. } => return Ok(EngineResponse::Bytes(1)),
             EngineRequest::ChangePool(..) => {}
-            EngineRequest::Archive(ArchiveRequest::AwaitImport(fence)) => {
-                let (pool, writes) = self.archives.get(&fence.server).cloned().ok_or_else(missing)?;
-                self.fill_volume(ceph, *fence, &pool, writes)?;
+            EngineRequest::Archive(ArchiveRequest::AwaitImport(epoch_token)) => {
+                let (pool, writes) = self.archives.get(&epoch_token.server).cloned().ok_or_else(missing)?;
+                self.fill_volume(ceph, *epoch_token, &pool, writes)?;
             }
             EngineRequest::Version
             | EngineRequest::Capabilities
@@ -370,9 +370,9 @@ impl Engine {
             | EngineRequest::Migration(MigrationRequest::Check(..))
             | EngineRequest::Measure { .. }
             | EngineRequest::MeasureVolume(_) => return Err(problem(ProblemCode::Invalid)),
-            EngineRequest::Migration(MigrationRequest::Conclude(fence)) => {
-                let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&fence.epoch);
-                return Ok(EngineResponse::Arrived(self.arrived.get(&fence.server).filter(is_own).map(|_| 1)));
+            EngineRequest::Migration(MigrationRequest::Conclude(epoch_token)) => {
+                let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&epoch_token.epoch);
+                return Ok(EngineResponse::Arrived(self.arrived.get(&epoch_token.server).filter(is_own).map(|_| 1)));
             }
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant, now),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
@@ -387,32 +387,32 @@ impl Engine {
             }
             EngineRequest::Shared(request) => {
                 let answer = self.finish_shared(ceph, request)?;
-                if let SharedRequest::Detach(fence, _) = request {
-                    self.forget_ended_lease(fence.server, now);
+                if let SharedRequest::Detach(epoch_token, _) = request {
+                    self.forget_ended_lease(epoch_token.server, now);
                 }
                 return Ok(answer);
             }
-            EngineRequest::DropVolume(fence, pool) => self.drop_volume(ceph, *fence, pool)?,
+            EngineRequest::DropVolume(epoch_token, pool) => self.drop_volume(ceph, *epoch_token, pool)?,
             EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
-            EngineRequest::MakeVolume { fence, pool, contents, .. } => {
-                self.make_volume(ceph, *fence, pool, contents)?;
+            EngineRequest::MakeVolume { epoch_token, pool, contents, .. } => {
+                self.make_volume(ceph, *epoch_token, pool, contents)?;
             }
-            EngineRequest::ReplaceVolume { fence, pool, point } => {
-                self.make_volume(ceph, *fence, pool, &Contents::Point { of: fence.server, point: *point })?;
+            EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
+                self.make_volume(ceph, *epoch_token, pool, &Contents::Point { of: epoch_token.server, point: *point })?;
             }
-            EngineRequest::Start(fence @ Fence { server, .. }, definition) => {
+            EngineRequest::Start(epoch_token @ EpochToken { server, .. }, definition) => {
                 if self.is_shutting_down || self.leases.get(server).is_some_and(|(end, _)| *end <= now) {
                     return Err(problem(ProblemCode::Fenced));
                 }
                 let pool = &definition.pool;
                 if pool == SHARED {
-                    self.attach(ceph, *fence, false)?;
+                    self.attach(ceph, *epoch_token, false)?;
                 }
                 let volume = self.store(ceph, pool, *server)?.volume(*server, pool).ok_or_else(missing)?;
                 let mac = definition.nic.as_ref().map(|nic| nic.mac);
                 if !self.guests.contains_key(server) {
                     self.definitions.insert(*server, definition.clone());
-                    self.record_use(*fence, pool);
+                    self.record_use(*epoch_token, pool);
                     self.caches.insert(*server, (pool.clone(), volume.writes));
                 }
                 let mac = *self.guests.entry(*server).or_insert(mac);
@@ -421,7 +421,7 @@ impl Engine {
                 }
                 return started(server, mac);
             }
-            EngineRequest::Reconfigure(Fence { server, .. }, new) => {
+            EngineRequest::Reconfigure(EpochToken { server, .. }, new) => {
                 // A machine keeps its cards until its next start.
                 self.definitions.entry(*server).and_modify(|own| match own.engine {
                     EngineKind::Lxc => *own = new.clone(),
@@ -429,27 +429,27 @@ impl Engine {
                 });
                 return started(server, *self.guests.get(server).ok_or_else(missing)?);
             }
-            EngineRequest::TestBoot(fence, _) => {
-                self.find(ceph, fence.server)?.ok_or_else(missing)?;
+            EngineRequest::TestBoot(epoch_token, _) => {
+                self.find(ceph, epoch_token.server)?.ok_or_else(missing)?;
                 return Ok(EngineResponse::TestBooted { answers_sip: true });
             }
-            EngineRequest::Stop(fence, grace_seconds) => {
-                self.record_found_volume(*fence);
+            EngineRequest::Stop(epoch_token, grace_seconds) => {
+                self.record_found_volume(*epoch_token);
                 let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
-                return Ok(EngineResponse::Stopped(self.guests.remove(&fence.server).map(|_| stop)));
+                return Ok(EngineResponse::Stopped(self.guests.remove(&epoch_token.server).map(|_| stop)));
             }
-            EngineRequest::SetMac(Fence { server, .. }, mac) => {
+            EngineRequest::SetMac(EpochToken { server, .. }, mac) => {
                 *self.guests.get_mut(server).ok_or_else(missing)? = Some(*mac);
                 return started(server, Some(*mac));
             }
-            EngineRequest::Wipe(Fence { server, .. }) => {
+            EngineRequest::Wipe(EpochToken { server, .. }) => {
                 self.wipe(ceph, *server)?;
                 self.forget_ended_lease(*server, now);
             }
-            EngineRequest::Snapshot(Fence { server, .. }, point) => {
+            EngineRequest::Snapshot(EpochToken { server, .. }, point) => {
                 self.snapshot(ceph, *server, *point)?;
             }
-            EngineRequest::IsUnchanged(Fence { server, .. }, point, _) => {
+            EngineRequest::IsUnchanged(EpochToken { server, .. }, point, _) => {
                 let (pool, writes) = self.find(ceph, *server)?.ok_or_else(missing)?;
                 let held = self.view(ceph, &pool).snapshot(&pool, *server, *point);
                 return Ok(EngineResponse::Unchanged(held == Ok(writes)));
@@ -467,11 +467,11 @@ impl Engine {
     }
 
     /// Pauses a machine for its target. Returns its writes.
-    pub(super) fn hand_over(&mut self, ceph: &mut Ceph, fence: Fence) -> Result<u64, Problem> {
-        self.admit(fence)?;
-        let (_, writes) = self.find(ceph, fence.server)?.ok_or_else(|| problem(ProblemCode::Missing))?;
-        self.guests.remove(&fence.server).ok_or_else(|| problem(ProblemCode::Invalid))?;
-        self.handed_over.insert(fence.server, fence.epoch);
+    pub(super) fn hand_over(&mut self, ceph: &mut Ceph, epoch_token: EpochToken) -> Result<u64, Problem> {
+        self.admit(epoch_token)?;
+        let (_, writes) = self.find(ceph, epoch_token.server)?.ok_or_else(|| problem(ProblemCode::Missing))?;
+        self.guests.remove(&epoch_token.server).ok_or_else(|| problem(ProblemCode::Invalid))?;
+        self.handed_over.insert(epoch_token.server, epoch_token.epoch);
         Ok(writes)
     }
 
@@ -479,21 +479,21 @@ impl Engine {
     pub(super) fn take_in(
         &mut self,
         ceph: &mut Ceph,
-        fence: Fence,
+        epoch_token: EpochToken,
         definition: &RunConfig,
         writes: u64,
     ) -> Result<(), Problem> {
-        self.admit(fence)?;
+        self.admit(epoch_token)?;
         if definition.pool == SHARED {
-            ceph.check(self.host, fence)?;
-            ceph.clients.insert((fence.server, self.host, Client::Arrival));
+            ceph.check(self.host, epoch_token)?;
+            ceph.clients.insert((epoch_token.server, self.host, Client::Arrival));
         } else {
-            self.fill_volume(ceph, fence, &definition.pool, writes)?;
+            self.fill_volume(ceph, epoch_token, &definition.pool, writes)?;
         }
-        self.caches.insert(fence.server, (definition.pool.clone(), writes));
-        self.guests.insert(fence.server, definition.nic.as_ref().map(|nic| nic.mac));
-        self.arrived.insert(fence.server, fence.epoch);
-        self.definitions.insert(fence.server, definition.clone());
+        self.caches.insert(epoch_token.server, (definition.pool.clone(), writes));
+        self.guests.insert(epoch_token.server, definition.nic.as_ref().map(|nic| nic.mac));
+        self.arrived.insert(epoch_token.server, epoch_token.epoch);
+        self.definitions.insert(epoch_token.server, definition.clone());
         Ok(())
     }
 }

@@ -200,9 +200,9 @@ impl Site {
     /// How long a transfer takes that sends its server whole.
     fn time_to_send(&self, host: HostId, action: &Action) -> Option<Duration> {
         let Action::Transfer(sent) = action else { return None };
-        let bytes = self.sizes.get(&sent.fence.server).copied().unwrap_or(NEW_SERVER_BYTES);
+        let bytes = self.sizes.get(&sent.epoch_token.server).copied().unwrap_or(NEW_SERVER_BYTES);
         let ends = [(host, sent.from_pool.as_str()), (sent.to_host, &sent.to_pool)];
-        (!self.have_common_snapshot(sent.fence.server, ends))
+        (!self.have_common_snapshot(sent.epoch_token.server, ends))
             .then(|| Duration::from_secs(bytes / LINK_BYTES_A_SECOND))
     }
 
@@ -262,20 +262,20 @@ impl Site {
         flight: &mut Flight,
         context: &StepContext<'_>,
     ) -> Option<Result<EngineResponse, Problem>> {
-        let LiveMove { from, fence, definition } = machine;
+        let LiveMove { from, epoch_token, definition } = machine;
         let is_connected = context.states.contains_key(from) && !context.cut.contains(&(*from, host));
         if !flight.has_begun {
             let source = self.engines.get_mut(from).filter(|source| is_connected && source.is_up());
-            flight.handed_over = source.and_then(|source| source.hand_over(&mut self.ceph, *fence).ok());
+            flight.handed_over = source.and_then(|source| source.hand_over(&mut self.ceph, *epoch_token).ok());
             return None;
         }
         let target = self.engines.get_mut(&host)?;
         if let Some(writes) = flight.handed_over.filter(|_| is_connected) {
-            let _fenced = target.take_in(&mut self.ceph, *fence, definition, writes);
+            let _fenced = target.take_in(&mut self.ceph, *epoch_token, definition, writes);
         }
         let answer = target.finish(
             &mut self.ceph,
-            &EngineRequest::Migration(MigrationRequest::Conclude(*fence)),
+            &EngineRequest::Migration(MigrationRequest::Conclude(*epoch_token)),
             context.now,
         );
         Some(
@@ -303,7 +303,7 @@ impl Site {
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
-        Some(expected_transfer(state, host, (sent.task, sent.fence.server)).is_some_and(|wanted| wanted == *sent))
+        Some(expected_transfer(state, host, (sent.task, sent.epoch_token.server)).is_some_and(|wanted| wanted == *sent))
     }
 
     fn snapshot(
@@ -313,7 +313,7 @@ impl Site {
         now: Duration,
     ) -> Result<EngineResponse, Problem> {
         let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.finish(&mut self.ceph, &EngineRequest::Snapshot(sent.fence, sent.point), now)
+        engine.finish(&mut self.ceph, &EngineRequest::Snapshot(sent.epoch_token, sent.point), now)
     }
 
     /// Begins or finishes a transfer; `None`: it has only begun.
@@ -324,17 +324,17 @@ impl Site {
         flight: &Flight,
     ) -> Result<Option<Output>, Problem> {
         let missing = || problem(ProblemCode::Missing);
-        let key = |pool: &String| (pool.clone(), sent.fence.server, sent.point);
+        let key = |pool: &String| (pool.clone(), sent.epoch_token.server, sent.point);
         let source = self.engines.get_mut(&host).ok_or_else(missing)?;
-        source.admit(sent.fence)?;
+        source.admit(sent.epoch_token)?;
         let writes = *source
-            .store(&mut self.ceph, &sent.from_pool, sent.fence.server)?
+            .store(&mut self.ceph, &sent.from_pool, sent.epoch_token.server)?
             .snapshots
             .get(&key(&sent.from_pool))
             .ok_or_else(missing)?;
         let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
-        target.admit_stream(sent.fence)?;
-        let target = target.store(&mut self.ceph, &sent.to_pool, sent.fence.server)?;
+        target.admit_stream(sent.epoch_token)?;
+        let target = target.store(&mut self.ceph, &sent.to_pool, sent.epoch_token.server)?;
         if sent.is_return && !flight.has_begun {
             target.dropped.remove(&key);
         }

@@ -252,8 +252,8 @@ impl Site {
                 engine.startable.clear();
             }
         }
-        let deleted = engine.borrowed.iter().filter(|own| at.compute.server(own.fence.server).is_none());
-        deleted.for_each(|own| _ = engine.guests.remove(&own.fence.server));
+        let deleted = engine.borrowed.iter().filter(|own| at.compute.server(own.epoch_token.server).is_none());
+        deleted.for_each(|own| _ = engine.guests.remove(&own.epoch_token.server));
         let ran =
             Vec::from_iter(engine.borrowed.iter().filter_map(|own| alone::report(at.compute, *host, own)));
         for report in watch.reports(at.compute, &orders, &found, at.now).into_iter().chain(ran) {

@@ -71,7 +71,7 @@ impl Alone {
     }
 
     fn is_borrowed(&self, server: ServerId) -> bool {
-        held(&self.saved).borrowed.iter().any(|own| own.fence.server == server)
+        held(&self.saved).borrowed.iter().any(|own| own.epoch_token.server == server)
     }
 
     /// Refuses to wipe a volume that has the only copy of what a server wrote on a lone host.
@@ -95,10 +95,10 @@ impl Service {
                 *held(&self.alone.host) = Some((since_boot(), heard));
                 self.alone.change(|saved| {
                     let known = saved.startable.drain(..).chain(changed);
-                    let mut by_id = BTreeMap::from_iter(known.map(|own| (own.fence.server, own)));
+                    let mut by_id = BTreeMap::from_iter(known.map(|own| (own.epoch_token.server, own)));
                     by_id.retain(|id, _| all.as_ref().is_none_or(|all| all.contains(id)));
                     saved.startable = by_id.into_values().take(MAX_SERVERS).collect();
-                    saved.borrowed.retain(|own| !settled.contains(&own.fence.server));
+                    saved.borrowed.retain(|own| !settled.contains(&own.epoch_token.server));
                 })?;
                 Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone()))
             }
@@ -106,7 +106,7 @@ impl Service {
             AloneRequest::Run { with_copies, is_trial } => {
                 let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
                 // A server that was borrowed before goes on with the volume that it has here.
-                startable.retain(|own| borrowed.iter().all(|its| its.fence.server != own.fence.server));
+                startable.retain(|own| borrowed.iter().all(|its| its.epoch_token.server != own.epoch_token.server));
                 startable.retain(|own| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..)));
                 startable.extend(borrowed);
                 Ok(EngineResponse::Alone(self.start_all(&startable, is_trial)))
@@ -136,7 +136,7 @@ impl Service {
     fn check_holder(&self, server: &Startable) -> Result<(), Problem> {
         let Exclusivity::Standby(holder, _) = server.exclusivity else { return Ok(()) };
         let host = held(&self.alone.host).clone().filter(|(at, _)| since_boot() < *at + HEARD_WITHIN);
-        if host.is_some_and(|(_, heard)| heard.contains(&holder)) && !self.alone.is_borrowed(server.fence.server)
+        if host.is_some_and(|(_, heard)| heard.contains(&holder)) && !self.alone.is_borrowed(server.epoch_token.server)
         {
             return Err(Problem::new(ProblemCode::Fenced, "its own host answers"));
         }
@@ -144,27 +144,27 @@ impl Service {
     }
 
     fn start_alone(self: &Arc<Self>, server: &Startable) -> Result<(), Problem> {
-        let Startable { fence, definition, exclusivity } = server.clone();
+        let Startable { epoch_token, definition, exclusivity } = server.clone();
         let execute = |request| self.execute_request(request, &CallContext::default()).map(drop);
         if let Exclusivity::Standby(_, point) = exclusivity {
             // A volume that is here already belongs to an earlier stay, and is not this one's to run.
-            if !self.alone.is_borrowed(fence.server) && self.find_volume(fence.server)?.is_some() {
+            if !self.alone.is_borrowed(epoch_token.server) && self.find_volume(epoch_token.server)?.is_some() {
                 return Err(invalid("this host still has an earlier volume of it"));
             }
-            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.server, point });
-            if self.find_volume(fence.server)?.is_none() {
+            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: epoch_token.server, point });
+            if self.find_volume(epoch_token.server)?.is_none() {
                 let setup = GuestSetup::default();
-                execute(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup })?;
+                execute(EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup })?;
             }
             self.alone.change(|saved| {
-                saved.borrowed.retain(|own| own.fence.server != fence.server);
+                saved.borrowed.retain(|own| own.epoch_token.server != epoch_token.server);
                 saved.borrowed.push(server.clone());
             })?;
         }
         if exclusivity != Exclusivity::Sole {
-            self.release_leases(&[fence.server])?;
+            self.release_leases(&[epoch_token.server])?;
         }
-        execute(EngineRequest::Start(fence, definition))
+        execute(EngineRequest::Start(epoch_token, definition))
     }
 
     /// Starts the servers that no other host could have, for as long as the host does not come up.
@@ -172,9 +172,9 @@ impl Service {
         thread::sleep(HOST_WAIT);
         while held(&self.alone.host).is_none() {
             let mut due = held(&self.alone.saved).startable.clone();
-            due.retain(|Startable { fence, exclusivity, .. }| {
-                let is_sole = *exclusivity == Exclusivity::Sole && self.leases.end(fence.server).is_none();
-                is_sole && guest(&self.server_dirs.of(fence.server)).is_none()
+            due.retain(|Startable { epoch_token, exclusivity, .. }| {
+                let is_sole = *exclusivity == Exclusivity::Sole && self.leases.end(epoch_token.server).is_none();
+                is_sole && guest(&self.server_dirs.of(epoch_token.server)).is_none()
             });
             for AloneResult { name, problem, .. } in self.start_all(&due, false) {
                 match problem {

@@ -33,8 +33,8 @@ impl Service {
                 self.pools.adopt(&name, &path, context).map(|()| EngineResponse::Capabilities(self.capabilities()))
             }
             ArchiveRequest::StoredServers(pool) => self.stored_servers(&pool, context).map(EngineResponse::StoredServers),
-            ArchiveRequest::AwaitImport(fence) => {
-                self.await_import(fence, context).map(|()| EngineResponse::Done)
+            ArchiveRequest::AwaitImport(epoch_token) => {
+                self.await_import(epoch_token, context).map(|()| EngineResponse::Done)
             }
         }
     }
@@ -42,12 +42,12 @@ impl Service {
     pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
         match request {
             ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
-            ArchiveSession::Import(pool, fence) => self.import((&pool, None), fence, ArchiveContents::Export, session),
-            ArchiveSession::ImportWithin(pool, fence, bytes) => {
-                self.import((&pool, Some(bytes)), fence, ArchiveContents::Export, session)
+            ArchiveSession::Import(pool, epoch_token) => self.import((&pool, None), epoch_token, ArchiveContents::Export, session),
+            ArchiveSession::ImportWithin(pool, epoch_token, bytes) => {
+                self.import((&pool, Some(bytes)), epoch_token, ArchiveContents::Export, session)
             }
-            ArchiveSession::MoveIn(pool, fence, bytes) => {
-                self.import((&pool, bytes), fence, ArchiveContents::Root, session)
+            ArchiveSession::MoveIn(pool, epoch_token, bytes) => {
+                self.import((&pool, bytes), epoch_token, ArchiveContents::Root, session)
             }
             ArchiveSession::List(server) => self.list_files(server, session),
             ArchiveSession::Pass { server, has_changes, disk_bytes } => {

@@ -64,7 +64,7 @@ fn serve_stream(
     let options = streams::TransferOptions {
         priority,
         promised_bytes: if is_spare { service.promised_bytes(&transfer.to_pool) } else { 0 },
-        check_epoch: &|fence| service.fences.admit_stream(fence),
+        check_epoch: &|epoch_token| service.epochs.admit_stream(epoch_token),
     };
     // The client sends nothing before it has an answer, so no buffered bytes are lost.
     streams::serve(reader.into_inner(), (side, transfer), &service.pools, options);

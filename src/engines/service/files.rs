@@ -95,7 +95,7 @@ impl Service {
             return super::agent::files::upload(&self.machine(file.server)?, file, session).map(|()| None);
         }
         let (server_dir, (pool, _)) = (self.server_dirs.of(file.server), self.container_volume(file.server)?);
-        let epoch = self.fences.epoch(file.server)?;
+        let epoch = self.epochs.epoch(file.server)?;
         plan::check_target(&self.guest_files(&server_dir)?, file)?;
         session.cancelling(|context| {
             let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
@@ -108,7 +108,7 @@ impl Service {
             let files = self.guest_files(&server_dir)?;
             // A move or a rollback stops the server in a new epoch. It may have taken its last
             // snapshot already, and would then remove the upload with this volume.
-            if self.fences.epoch(file.server)? != epoch {
+            if self.epochs.epoch(file.server)? != epoch {
                 return Err(failed("the server was moved or rolled back during the copy; try again"));
             }
             let plan = Plan::new(&files, file, &spool)?;

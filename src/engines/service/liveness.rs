@@ -168,7 +168,7 @@ impl Service {
     /// Continues the machines that this pool has paused, if it has room again.
     fn resume_machines(&self, pool: &str) {
         let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
-        for (server, _) in paused.filter(|(server, _)| self.fences.pool_of(*server).as_deref() == Some(pool)) {
+        for (server, _) in paused.filter(|(server, _)| self.epochs.pool_of(*server).as_deref() == Some(pool)) {
             let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { continue };
             let Some(guest) = guest(&self.server_dirs.of(server)) else { continue };
             match self.require_lease(server).and_then(|()| self.resume(guest.as_ref(), pool)) {

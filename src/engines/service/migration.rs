@@ -34,7 +34,7 @@ impl Service {
             MigrationRequest::Check(pool, hardware) => {
                 self.admit_machine(&pool, *hardware, context).map(|_| EngineResponse::Done)
             }
-            MigrationRequest::Conclude(fence) => self.conclude(fence, context).map(EngineResponse::Arrived),
+            MigrationRequest::Conclude(epoch_token) => self.conclude(epoch_token, context).map(EngineResponse::Arrived),
         }
     }
 
@@ -49,8 +49,8 @@ impl Service {
                     serde_json::to_vec(&self.describe_machine(server)?.0).failed_to("describe the machine")?;
                 session.accept().and_then(|()| session.write_all(&json).failed_to("describe the machine"))
             }
-            MigrationSession::Send(fence) => self.send_machine(fence, session),
-            MigrationSession::Receive(fence, definition) => self.receive_machine(fence, &definition, session),
+            MigrationSession::Send(epoch_token) => self.send_machine(epoch_token, session),
+            MigrationSession::Receive(epoch_token, definition) => self.receive_machine(epoch_token, &definition, session),
         }
     }
 

@@ -22,7 +22,7 @@ impl Service {
         loop {
             // A server that has never run has no folder yet, and a wipe removes the folder.
             let has_folder = folder.exists();
-            let is_wiped = !has_folder && (had_folder || self.fences.is_wiped(server));
+            let is_wiped = !has_folder && (had_folder || self.epochs.is_wiped(server));
             had_folder = has_folder;
             reader.copy_new(&mut out).and_then(|()| out.flush()).failed_to("send the server's output")?;
             if !follows || is_wiped || session.wait_for_cut(CUT_CHECK_INTERVAL) {

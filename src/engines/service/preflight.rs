@@ -45,7 +45,7 @@ impl Service {
         }
         point.map_or(Ok(()), |point| self.check_point((*server, point), &definition.pool, free, context))?;
         // This comes last, so that it tells the cluster that all else is well.
-        let is_in_the_way = |pool: &String| *pool == definition.pool || self.fences.pool_of(*server).is_none();
+        let is_in_the_way = |pool: &String| *pool == definition.pool || self.epochs.pool_of(*server).is_none();
         self.local_pool_with(*server).filter(is_in_the_way).map_or(Ok(()), |_| Err(invalid(VOLUME_IN_THE_WAY)))
     }
 

@@ -103,7 +103,7 @@ impl Service {
             change.revoked.contains(server) || change.renewed.iter().any(|(named, _)| named == server)
         };
         let unnamed = self.leases.expired().into_iter().filter(|server| !is_named(server));
-        unnamed.filter(|server| self.fences.is_wiped(*server)).for_each(|server| self.leases.forget_if_expired(server));
+        unnamed.filter(|server| self.epochs.is_wiped(*server)).for_each(|server| self.leases.forget_if_expired(server));
     }
 
     fn save_leases(self: &Arc<Self>) -> Result<(), Problem> {

@@ -3,7 +3,7 @@
 use std::net::Shutdown;
 
 use engine_protocol::{
-    Contents, EngineResponse, Fence, GuestSetup, RepositoryAccess, RepositoryRequest, RepositorySession,
+    Contents, EngineResponse, EpochToken, GuestSetup, RepositoryAccess, RepositoryRequest, RepositorySession,
 };
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::RecoveryPointId;
@@ -38,21 +38,21 @@ impl Service {
                 let copy = self.open_snapshot(&pool, (manifest.id, snapshot), context)?;
                 repository.back_up(copy.path(), &manifest, limit_mbps).map(EngineResponse::Bytes)
             }
-            RepositoryRequest::Restore { fence, pool, point, has_new_owner } => {
+            RepositoryRequest::Restore { epoch_token, pool, point, has_new_owner } => {
                 let setup = GuestSetup { has_new_owner, ..GuestSetup::default() };
-                self.restore(&repository, (fence, &pool), (point, &setup), context)?;
+                self.restore(&repository, (epoch_token, &pool), (point, &setup), context)?;
                 Ok(EngineResponse::Done)
             }
             RepositoryRequest::Find { pool, point, .. } => {
                 self.replacing_backup(&repository, point, &pool).map(|_| EngineResponse::Done)
             }
-            RepositoryRequest::Replace { fence, pool, point } => {
+            RepositoryRequest::Replace { epoch_token, pool, point } => {
                 let find = || self.replacing_backup(&repository, point, &pool);
                 let fetch = |store: &dyn VolumeStore, backup: Backup| {
-                    let draft = store.draft(fence.server, None, context)?;
+                    let draft = store.draft(epoch_token.server, None, context)?;
                     repository.restore(&backup, &draft).map(|()| draft)
                 };
-                self.replace_volume_by((fence, &pool, point), find, fetch, context)
+                self.replace_volume_by((epoch_token, &pool, point), find, fetch, context)
                     .map(|()| EngineResponse::Done)
             }
         }
@@ -96,24 +96,24 @@ impl Service {
     fn restore(
         &self,
         repository: &Repository<'_>,
-        (fence, pool): (Fence, &str),
+        (epoch_token, pool): (EpochToken, &str),
         (point, setup): (RecoveryPointId, &GuestSetup),
         context: &CallContext,
     ) -> Result<(), Problem> {
         let draft = || {
             let backup = self.backup_for(repository, point, pool)?;
-            let folder = self.pools.get(pool)?.draft(fence.server, None, context)?;
+            let folder = self.pools.get(pool)?.draft(epoch_token.server, None, context)?;
             repository.restore(&backup, &folder).map(|()| Draft { folder, is_from_image: false })
         };
         // The engine checks the restored files as it checks those of a snapshot from another host.
         let source = VolumeSource {
-            contents: &Contents::Point { of: fence.server, point },
+            contents: &Contents::Point { of: epoch_token.server, point },
             password: None,
             setup,
             reader: self.user,
             cache: &self.server_dirs.directory.join(folder::CACHE),
         };
-        self.make_volume((fence, pool), &draft, &source, context)
+        self.make_volume((epoch_token, pool), &draft, &source, context)
     }
 
     /// Finds a backup that is to replace a volume. It needs room beside the snapshot of the old data.

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, Fence, Priority, RunConfig, Running, VERSION};
+use engine_protocol::{EngineRequest, EngineResponse, EpochToken, Priority, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
 use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
@@ -34,8 +34,8 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
-        if let EngineRequest::Wipe(fence) = request {
-            self.alone.allow_wipe(fence.server)?;
+        if let EngineRequest::Wipe(epoch_token) = request {
+            self.alone.allow_wipe(epoch_token.server)?;
         } else if request == EngineRequest::Capabilities {
             self.alone.note_host();
         }
@@ -77,30 +77,30 @@ impl Service {
             EngineRequest::MeasureVolume(server) => self.bytes_for_quota(server, context),
             EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
-            EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
+            EngineRequest::MakeVolume { epoch_token, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.server_dirs.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
-                let draft = || self.make_draft(fence.server, &pool, &source, context);
-                self.make_volume((fence, &pool), &draft, &source, context)?;
-                self.describe_new_volume(fence.server, contents, context)
+                let draft = || self.make_draft(epoch_token.server, &pool, &source, context);
+                self.make_volume((epoch_token, &pool), &draft, &source, context)?;
+                self.describe_new_volume(epoch_token.server, contents, context)
             }
-            EngineRequest::ReplaceVolume { fence, pool, point } => {
-                self.replace_volume(fence, &pool, point, context).map(done)
+            EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
+                self.replace_volume(epoch_token, &pool, point, context).map(done)
             }
             EngineRequest::AddImage { image, pool, source } => self.add_image(image, &pool, &source, context),
-            EngineRequest::Start(fence, definition) => self.start(fence, &definition, context).map(started),
-            EngineRequest::Reconfigure(fence, new) => self.reconfigure(fence, &new, context).map(started),
-            EngineRequest::TestBoot(fence, definition) => self.run_test_boot(fence, definition, context),
-            EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
-            EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
+            EngineRequest::Start(epoch_token, definition) => self.start(epoch_token, &definition, context).map(started),
+            EngineRequest::Reconfigure(epoch_token, new) => self.reconfigure(epoch_token, &new, context).map(started),
+            EngineRequest::TestBoot(epoch_token, definition) => self.run_test_boot(epoch_token, definition, context),
+            EngineRequest::Stop(epoch_token, seconds) => self.stop(epoch_token, Duration::from_secs(seconds.into())),
+            EngineRequest::SetMac(epoch_token, mac) => self.set_mac(epoch_token, mac, context).map(started),
             EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
             EngineRequest::Visits(server) => self.filters.visits(server).map(EngineResponse::Visits),
             EngineRequest::Guard(guard) => self.guard.follow(guard).map(EngineResponse::Filtered),
             EngineRequest::ServicesInUse(guard) => Ok(EngineResponse::ServicesInUse(services_in_use(&guard))),
             EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(self.router.route(wanted)?.into())),
-            EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
-            EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
-            EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
+            EngineRequest::Wipe(epoch_token) => self.wipe(epoch_token, context).map(done),
+            EngineRequest::Snapshot(epoch_token, point) => self.snapshot(epoch_token, point, context).map(done),
+            EngineRequest::IsUnchanged(epoch_token, point, round) => self.is_unchanged(epoch_token, point, round),
             EngineRequest::DropSnapshot { server, pool, point } => self.drop_point(server, &pool, point).map(done),
             EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
             EngineRequest::ShutDown => self.shut_down(),
@@ -108,7 +108,7 @@ impl Service {
             EngineRequest::Repository(access, request) => self.execute_in(&access, request, context),
             EngineRequest::Migration(request) => self.execute_migration_request(request, context),
             EngineRequest::Shared(request) => self.execute_shared_request(request, context),
-            EngineRequest::DropVolume(fence, pool) => self.drop_volume(fence, &pool, context).map(done),
+            EngineRequest::DropVolume(epoch_token, pool) => self.drop_volume(epoch_token, &pool, context).map(done),
         }
     }
 
@@ -141,31 +141,31 @@ impl Service {
     /// later one may have arrived meanwhile.
     pub(super) fn lock(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         kind: LockKind,
         context: &CallContext,
     ) -> Result<ServerLock<'_>, Problem> {
-        self.fences.admit(fence)?;
-        let lock = self.locks.take(fence.server, kind, context)?;
-        self.fences.admit(fence).map(|_| lock)
+        self.epochs.admit(epoch_token)?;
+        let lock = self.locks.take(epoch_token.server, kind, context)?;
+        self.epochs.admit(epoch_token).map(|_| lock)
     }
 
     /// Makes a server's volume from the draft that `draft` begins, unless this epoch has made it.
     pub(super) fn make_volume(
         &self,
-        (fence, pool): (Fence, &str),
+        (epoch_token, pool): (EpochToken, &str),
         draft: &dyn Fn() -> Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let server = fence.server;
+        let server = epoch_token.server;
         // An unknown pool is refused before the fence records anything.
         let (store, is_second) = (self.pools.get(pool)?, source.setup.is_second_volume);
-        let _lock = self.lock(fence, LockKind::Volume, context)?;
+        let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let present = self.find_pool(server)?;
         let elsewhere = present.as_ref().filter(|_| !is_second).map(|(_, (_, folder))| folder.clone());
         if let Some(folder) = store.volume(server)?.or(elsewhere) {
-            if self.fences.admit(fence)?.volume == Some((pool.to_owned(), fence.epoch)) {
+            if self.epochs.admit(epoch_token)?.volume == Some((pool.to_owned(), epoch_token.epoch)) {
                 return Ok(());
             }
             return Err(invalid(format!(
@@ -174,26 +174,26 @@ impl Service {
                 folder.display()
             )));
         }
-        self.fences.record_volumes(fence, Some(pool), present.map(|(pool, _)| pool))?;
-        self.with_space(pool, context, || self.fill_and_finish_volume((fence, pool), draft(), source, context))
+        self.epochs.record_volumes(epoch_token, Some(pool), present.map(|(pool, _)| pool))?;
+        self.with_space(pool, context, || self.fill_and_finish_volume((epoch_token, pool), draft(), source, context))
     }
 
     /// Makes a server's volume. After a failure no draft is left.
     fn fill_and_finish_volume(
         &self,
-        (fence, pool): (Fence, &str),
+        (epoch_token, pool): (EpochToken, &str),
         draft: Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (server, store) = (fence.server, self.pools.get(pool)?);
+        let (server, store) = (epoch_token.server, self.pools.get(pool)?);
         // If the draft failed because a finished volume exists, that volume must not be wiped
         // below.
         let is_own = draft.is_ok() || store.volume(server) == Ok(None);
         let made = draft.and_then(|draft| {
             engine(store.kind().engine()).fill(&draft.folder, source, context)?;
             context.check()?;
-            self.fences.admit(fence)?;
+            self.epochs.admit(epoch_token)?;
             if draft.is_from_image { store.finish_from_image(server) } else { store.finish(server) }
         });
         if made.is_err()
@@ -205,23 +205,23 @@ impl Service {
         made.map(drop)
     }
 
-    fn start(&self, fence: Fence, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
-        let _lock = self.lock(fence, LockKind::Power, context)?;
-        self.shutdown.allow_start().and(self.leases.allow_start(fence.server))?;
-        let server_dir = self.server_dirs.of(fence.server);
-        migration::take_back(&server_dir, fence)?;
+    fn start(&self, epoch_token: EpochToken, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
+        let _lock = self.lock(epoch_token, LockKind::Power, context)?;
+        self.shutdown.allow_start().and(self.leases.allow_start(epoch_token.server))?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
+        migration::take_back(&server_dir, epoch_token)?;
         if is_test_boot(&server_dir) {
             end_test_boot(&server_dir)?;
         }
-        self.attach_for_start(fence, definition)?;
+        self.attach_for_start(epoch_token, definition)?;
         let guest = match guest(&server_dir) {
             Some(guest) => {
                 limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
                 self.repair(&server_dir, guest.as_ref(), definition).map(|()| guest)?
             }
-            None => self.boot(fence, definition)?,
+            None => self.boot(epoch_token, definition)?,
         };
-        self.take_over_deadlines(fence.server);
+        self.take_over_deadlines(epoch_token.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
@@ -238,23 +238,23 @@ impl Service {
     /// not renewed the lease for a start.
     fn reconfigure(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         definition: &RunConfig,
         context: &CallContext,
     ) -> Result<Running, Problem> {
-        let _lock = self.lock(fence, LockKind::Power, context)?;
-        let server_dir = self.server_dirs.of(fence.server);
+        let _lock = self.lock(epoch_token, LockKind::Power, context)?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         let guest = guest(&server_dir).filter(|_| !is_test_boot(&server_dir));
-        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.server)))?;
-        migration::take_back(&server_dir, fence)?;
+        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", epoch_token.server)))?;
+        migration::take_back(&server_dir, epoch_token)?;
         let limited = self.change_limits(&server_dir, definition);
         self.repair(&server_dir, guest.as_ref(), definition).and(limited)?;
-        self.take_over_deadlines(fence.server);
+        self.take_over_deadlines(epoch_token.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
-    pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
-        let (server_dir, store) = (self.server_dirs.of(fence.server), self.store_for(definition)?);
+    pub(super) fn boot(&self, epoch_token: EpochToken, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
+        let (server_dir, store) = (self.server_dirs.of(epoch_token.server), self.store_for(definition)?);
         // Record how the last run has ended, before the start removes its log.
         self.runs.record(&server_dir);
         // Check the bridges first: a host retries while one is missing, and a store call is costly.
@@ -264,18 +264,18 @@ impl Service {
         let volume = store.volume(server_dir.server)?.ok_or_else(no_volume)?;
         // Record the volume again if root deleted the fence file: a wipe removes only a recorded
         // one.
-        self.fences.record_use(fence, &definition.pool)?;
-        self.boot_with(fence, definition, || engine(definition.engine).start(&server_dir, definition, &volume))
+        self.epochs.record_use(epoch_token, &definition.pool)?;
+        self.boot_with(epoch_token, definition, || engine(definition.engine).start(&server_dir, definition, &volume))
     }
 
     /// Prepares the host for a server, and calls `start`.
     pub(super) fn boot_with(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         definition: &RunConfig,
         start: impl FnOnce() -> Result<Box<dyn Guest>, Problem>,
     ) -> Result<Box<dyn Guest>, Problem> {
-        let server_dir = self.server_dirs.of(fence.server);
+        let server_dir = self.server_dirs.of(epoch_token.server);
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         self.nat.apply(definition)?;
@@ -296,24 +296,24 @@ impl Service {
         limits::warn_of(&server_dir, limits::apply(&server_dir));
         self.server_dirs.update_dhcp(&server_dir);
         if let Err(problem) = health::record_bridges(&server_dir, Some(definition)) {
-            tracing::warn!("vps" = %fence.server, "cannot watch a server's port: {problem}");
+            tracing::warn!("vps" = %epoch_token.server, "cannot watch a server's port: {problem}");
         }
         Ok(guest)
     }
 
     /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
-    fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
-        let server_dir = self.server_dirs.of(fence.server);
-        self.fences.admit(fence)?;
+    fn stop(&self, epoch_token: EpochToken, grace: Duration) -> Result<EngineResponse, Problem> {
+        let server_dir = self.server_dirs.of(epoch_token.server);
+        self.epochs.admit(epoch_token)?;
         // An earlier stop with more grace has signalled the server, and holds the lock.
-        let stopping = guest(&server_dir).filter(|_| self.runs.is_stopping(fence.server));
+        let stopping = guest(&server_dir).filter(|_| self.runs.is_stopping(epoch_token.server));
         let hastened = stopping
             .map(|guest| guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended())))
             .transpose()?;
-        let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
-        migration::take_back(&server_dir, fence)?;
+        let _lock = self.lock(epoch_token, LockKind::Power, &CallContext::default())?;
+        migration::take_back(&server_dir, epoch_token)?;
         if guest(&server_dir).is_none() {
-            self.record_found_volume(fence)?;
+            self.record_found_volume(epoch_token)?;
         }
         self.stop_locked(&server_dir, grace).map(|stop| EngineResponse::Stopped(stop.or(hastened)))
     }
@@ -331,42 +331,42 @@ impl Service {
         Ok(stop)
     }
 
-    fn set_mac(&self, fence: Fence, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
-        let _lock = self.lock(fence, LockKind::Power, context)?;
-        let server_dir = self.server_dirs.of(fence.server);
-        let guest = guest(&server_dir).ok_or_else(|| missing(format!("{} does not run here", fence.server)))?;
+    fn set_mac(&self, epoch_token: EpochToken, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
+        let _lock = self.lock(epoch_token, LockKind::Power, context)?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
+        let guest = guest(&server_dir).ok_or_else(|| missing(format!("{} does not run here", epoch_token.server)))?;
         self.filters.set_mac(&server_dir, guest.as_ref(), mac)?;
-        self.announcer.enqueue(fence.server);
+        self.announcer.enqueue(epoch_token.server);
         Ok(health::running_state(&server_dir, guest.as_ref()))
     }
 
     /// A server with a hook may have data in its memory, which only the hook writes.
     fn is_unchanged(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         point: RecoveryPointId,
         round: Timestamp,
     ) -> Result<EngineResponse, Problem> {
-        self.fences.admit(fence)?;
-        let found = self.find_volume(fence.server)?;
-        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.server)))?;
-        let has_hook = hooks::container_with_hook(&self.server_dirs.of(fence.server)).is_some();
-        Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(fence.server, point, round)?))
+        self.epochs.admit(epoch_token)?;
+        let found = self.find_volume(epoch_token.server)?;
+        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
+        let has_hook = hooks::container_with_hook(&self.server_dirs.of(epoch_token.server)).is_some();
+        Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(epoch_token.server, point, round)?))
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this
     /// fails with `Missing`. So that code is returned only if a readable pool lacks the volume,
     /// never for a pool that is not mounted.
-    fn snapshot(&self, fence: Fence, point: RecoveryPointId, context: &CallContext) -> Result<(), Problem> {
-        let _lock = self.lock(fence, LockKind::Volume, context)?;
+    fn snapshot(&self, epoch_token: EpochToken, point: RecoveryPointId, context: &CallContext) -> Result<(), Problem> {
+        let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let unproven =
             |problem: Problem| if problem.code == ProblemCode::Missing { failed(problem) } else { problem };
-        if let Some((pool, _)) = self.fences.admit(fence)?.volume {
+        if let Some((pool, _)) = self.epochs.admit(epoch_token)?.volume {
             self.free_bytes(&pool).map_err(unproven)?;
         }
-        let found = self.find_volume(fence.server).map_err(unproven)?;
-        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.server)))?;
-        let server_dir = self.server_dirs.of(fence.server);
+        let found = self.find_volume(epoch_token.server).map_err(unproven)?;
+        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         self.finish_interrupted_work(&server_dir);
         let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
         self.with_snapshot_hook(&server_dir, context, take).map_err(unproven)

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use engine_protocol::{Contents, Fence, GuestSetup};
+use engine_protocol::{Contents, EpochToken, GuestSetup};
 use log_format::event::Problem;
 use log_format::ids::RecoveryPointId;
 
@@ -19,12 +19,12 @@ use crate::stores::VolumeStore;
 impl Service {
     pub(super) fn replace_volume(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         pool: &str,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let server = fence.server;
+        let server = epoch_token.server;
         let check = || {
             self.check_point((server, point), pool, self.free_bytes(pool)?, context)?;
             let store = self.pools.get(pool)?;
@@ -35,27 +35,27 @@ impl Service {
             })
         };
         let copy = |store: &dyn VolumeStore, ()| store.draft(server, Some((server, point)), context);
-        self.replace_volume_by((fence, pool, point), check, copy, context)
+        self.replace_volume_by((epoch_token, pool, point), check, copy, context)
     }
 
     /// Replaces a volume by the data of `point`. `check` runs while the old volume is still there.
     /// `draft` gets its result, and returns the folder with the new data.
     pub(super) fn replace_volume_by<T>(
         &self,
-        (fence, pool, point): (Fence, &str, RecoveryPointId),
+        (epoch_token, pool, point): (EpochToken, &str, RecoveryPointId),
         check: impl FnOnce() -> Result<T, Problem>,
         draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (server, store) = (fence.server, self.pools.get(pool)?);
-        let _volume = self.lock(fence, LockKind::Volume, context)?;
-        let _power = self.lock(fence, LockKind::Power, context)?;
+        let (server, store) = (epoch_token.server, self.pools.get(pool)?);
+        let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
+        let _power = self.lock(epoch_token, LockKind::Power, context)?;
         // A pool that cannot be read would seem to have no volume.
         self.free_bytes(pool)?;
         if let Some((_, folder)) = self.find_volume(server)? {
             let is_in_pool = store.volume(server)?.is_some();
-            match self.fences.admit(fence)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
-                Some((_, epoch)) if epoch == fence.epoch => return Ok(()),
+            match self.epochs.admit(epoch_token)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
+                Some((_, epoch)) if epoch == epoch_token.epoch => return Ok(()),
                 Some(_) => {}
                 None => {
                     return Err(invalid(format!(
@@ -72,12 +72,12 @@ impl Service {
         }
         let checked = check()?;
         context.check()?;
-        self.fences.admit(fence)?;
+        self.epochs.admit(epoch_token)?;
         store.wipe(server)?;
-        self.fences.record_volume(fence, Some(pool))?;
+        self.epochs.record_volume(epoch_token, Some(pool))?;
         self.meters.forget(server);
         let made = draft(store.as_ref(), checked)
-            .and_then(|folder| self.finish_replacement(fence, store.as_ref(), (point, &folder), context));
+            .and_then(|folder| self.finish_replacement(epoch_token, store.as_ref(), (point, &folder), context));
         made.inspect_err(|_| {
             if let Err(problem) = store.wipe(server) {
                 tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
@@ -89,20 +89,20 @@ impl Service {
 
     fn finish_replacement(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         store: &dyn VolumeStore,
         (point, draft): (RecoveryPointId, &Path),
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = VolumeSource {
-            contents: &Contents::Point { of: fence.server, point },
+            contents: &Contents::Point { of: epoch_token.server, point },
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,
             cache: &self.server_dirs.directory.join(folder::CACHE),
         };
         engine(store.kind().engine()).fill(draft, &source, context)?;
-        self.fences.admit(fence)?;
-        store.finish(fence.server).map(drop)
+        self.epochs.admit(epoch_token)?;
+        store.finish(epoch_token.server).map(drop)
     }
 }

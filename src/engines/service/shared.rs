@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{Attachment, EngineResponse, Fence, Manifest, RunConfig, SharedRequest, image_pool};
+use engine_protocol::{Attachment, EngineResponse, EpochToken, Manifest, RunConfig, SharedRequest, image_pool};
 use log_format::event::{Problem, ServerOption};
 use log_format::ids::{RecoveryPointId, ServerId};
 
@@ -53,26 +53,26 @@ impl Service {
             }
             SharedRequest::Examine(pool) => self.pools.shared(&pool)?.examine().map(EngineResponse::Advice),
             SharedRequest::Inherit(wanted) => self.inherit(&wanted, context).map(|()| EngineResponse::Done),
-            SharedRequest::Fence(fence, pool) => {
-                let _lock = self.lock(fence, LockKind::Power, context)?;
-                self.pools.shared(&pool)?.fence(fence).map(EngineResponse::Fenced)
+            SharedRequest::Fence(epoch_token, pool) => {
+                let _lock = self.lock(epoch_token, LockKind::Power, context)?;
+                self.pools.shared(&pool)?.fence(epoch_token).map(EngineResponse::Fenced)
             }
             SharedRequest::Attach(wanted) => {
-                let _lock = self.lock(wanted.fence, LockKind::Power, context)?;
+                let _lock = self.lock(wanted.epoch_token, LockKind::Power, context)?;
                 self.attach(&wanted).map(|()| EngineResponse::Done)
             }
-            SharedRequest::Detach(fence, pool) => {
+            SharedRequest::Detach(epoch_token, pool) => {
                 let pool = self.pools.shared(&pool)?;
-                self.vacate(fence, context, |_| pool.detach(fence.server)).map(|()| EngineResponse::Done)
+                self.vacate(epoch_token, context, |_| pool.detach(epoch_token.server)).map(|()| EngineResponse::Done)
             }
         }
     }
 
     /// The caller holds the lock `Power`.
     fn attach(&self, wanted: &Attachment) -> Result<(), Problem> {
-        let (server, pool) = (wanted.fence.server, self.pools.shared(&wanted.pool)?);
+        let (server, pool) = (wanted.epoch_token.server, self.pools.shared(&wanted.pool)?);
         if !wanted.is_new {
-            self.fences.record_use(wanted.fence, &image_pool(&wanted.pool, server))?;
+            self.epochs.record_use(wanted.epoch_token, &image_pool(&wanted.pool, server))?;
         }
         // A server that is new in the pool may run from another one.
         let end = guest(&self.server_dirs.of(server)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
@@ -81,12 +81,12 @@ impl Service {
     }
 
     /// Claims and connects the image of a server that is to start, if it has one.
-    pub(super) fn attach_for_start(&self, fence: Fence, definition: &RunConfig) -> Result<(), Problem> {
+    pub(super) fn attach_for_start(&self, epoch_token: EpochToken, definition: &RunConfig) -> Result<(), Problem> {
         let Some((pool, _)) = parts_of(&definition.pool) else { return Ok(()) };
         let (engine, disk_bytes) =
             (definition.engine, ServerOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes));
         self.attach(&Attachment {
-            fence,
+            epoch_token,
             pool: pool.to_owned(),
             engine,
             disk_bytes,
@@ -172,7 +172,7 @@ impl Service {
         let Some(lock) = self.locks.try_take(server, LockKind::Power) else { return Ok(()) };
         pool.drop_if_dead(server, &|| {
             tracing::warn!("vps" = %server, "a server's image takes no more writes: it was fenced, or its client has failed");
-            let own = guest(&self.server_dirs.of(server)).filter(|_| self.fences.pool_of(server).as_deref() == Some(name));
+            let own = guest(&self.server_dirs.of(server)).filter(|_| self.epochs.pool_of(server).as_deref() == Some(name));
             own.map_or(Ok(()), |guest| guest.kill())
         })?;
         if !pool.is_mounted(server) {

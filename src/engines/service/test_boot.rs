@@ -4,7 +4,7 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{HealthProbe, EngineResponse, Fence, HealthCheckResult, RunConfig};
+use engine_protocol::{HealthProbe, EngineResponse, EpochToken, HealthCheckResult, RunConfig};
 use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, HealthCheckSetting};
 
 use super::locks::LockKind;
@@ -49,29 +49,29 @@ pub(super) fn end_test_boot(server_dir: &ServerDir) -> Result<(), Problem> {
 impl Service {
     pub(super) fn run_test_boot(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         mut definition: RunConfig,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let _volume = self.lock(fence, LockKind::Volume, context)?;
-        let power = self.lock(fence, LockKind::Power, context)?;
-        let server_dir = self.server_dirs.of(fence.server);
+        let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
+        let power = self.lock(epoch_token, LockKind::Power, context)?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         if guest(&server_dir).is_some() {
-            return Err(invalid(format!("{} runs here, so it cannot be tried", fence.server)));
+            return Err(invalid(format!("{} runs here, so it cannot be tried", epoch_token.server)));
         }
         definition.isolate();
         // The definition is written to disk, and the call's password must not be.
         let order = definition.test_call.take();
         let marked = fs::create_dir_all(&server_dir.folder)
             .and_then(|()| fs::write(server_dir.folder.join(TEST_BOOT_MARKER), ""));
-        let booted = marked.failed_to("mark a trial").and_then(|()| self.boot(fence, &definition));
+        let booted = marked.failed_to("mark a trial").and_then(|()| self.boot(epoch_token, &definition));
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let order = order.filter(|_| reply == Ok(HealthCheckResult::Answered));
-        let call = order.and_then(|order| self.call_copy(fence.server, &definition, &order, context));
-        self.private_links.forget_isolated(fence.server);
-        let _power = self.locks.take(fence.server, LockKind::Power, &CallContext::default())?;
+        let call = order.and_then(|order| self.call_copy(epoch_token.server, &definition, &order, context));
+        self.private_links.forget_isolated(epoch_token.server);
+        let _power = self.locks.take(epoch_token.server, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&server_dir) {
             end_test_boot(&server_dir)?;

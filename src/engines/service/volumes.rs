@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use engine_protocol::Fence;
+use engine_protocol::EpochToken;
 use log_format::event::Problem;
 use log_format::ids::ServerId;
 
-use super::fences::Record;
+use super::epochs::Record;
 use super::locks::LockKind;
 use super::{Service, clean_up, guest};
 use crate::context::CallContext;
@@ -25,7 +25,7 @@ impl Service {
 
     /// The volume after the name of its pool. The one that the server has last used comes first.
     pub(super) fn find_pool(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
-        let recorded = self.fences.record(server).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
+        let recorded = self.epochs.record(server).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
         let recorded = recorded.filter(|(store, pool)| store.is_ok() || parts_of(pool).is_some());
         let others =
             std::iter::once_with(|| self.pools.usable()).flatten().map(|(pool, store)| (Ok(store), pool));
@@ -45,14 +45,14 @@ impl Service {
     }
 
     /// Records a volume that came with an adopted pool, once the cluster has named it as this host's.
-    pub(super) fn record_found_volume(&self, fence: Fence) -> Result<(), Problem> {
-        let found = self.fences.pool_of(fence.server).is_none().then(|| self.local_pool_with(fence.server));
-        found.flatten().map_or(Ok(()), |pool| self.fences.record_found(fence, pool))
+    pub(super) fn record_found_volume(&self, epoch_token: EpochToken) -> Result<(), Problem> {
+        let found = self.epochs.pool_of(epoch_token.server).is_none().then(|| self.local_pool_with(epoch_token.server));
+        found.flatten().map_or(Ok(()), |pool| self.epochs.record_found(epoch_token, pool))
     }
 
-    pub(super) fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
-        let server = fence.server;
-        self.vacate(fence, context, |record| {
+    pub(super) fn wipe(&self, epoch_token: EpochToken, context: &CallContext) -> Result<(), Problem> {
+        let server = epoch_token.server;
+        self.vacate(epoch_token, context, |record| {
             // Remove only the volume that this service has made or started: a pool from another
             // host may hold another volume of the same server.
             record.pools().iter().try_for_each(|pool| self.wipe_in(pool, server))?;
@@ -77,37 +77,37 @@ impl Service {
     }
 
     /// Removes the volume that a move within this host has left. The server may have a later epoch.
-    pub(super) fn drop_volume(&self, fence: Fence, pool: &str, context: &CallContext) -> Result<(), Problem> {
-        let (server, _lock) = (fence.server, self.locks.take(fence.server, LockKind::Volume, context)?);
+    pub(super) fn drop_volume(&self, epoch_token: EpochToken, pool: &str, context: &CallContext) -> Result<(), Problem> {
+        let (server, _lock) = (epoch_token.server, self.locks.take(epoch_token.server, LockKind::Volume, context)?);
         let own = self.pools.name_for(pool, server);
-        let Some(record) = self.fences.admit_drop(fence)? else { return Ok(()) };
+        let Some(record) = self.epochs.admit_drop(epoch_token)? else { return Ok(()) };
         if record.pools().len() == 2 && record.pools().contains(&own) {
             self.wipe_in(&own, server)?;
         }
         self.pools.shared(pool).map_or(Ok(()), |shared| shared.remove_if_empty(server, true))?;
         self.meters.forget(server);
-        self.fences.record_drop(fence, &own)
+        self.epochs.record_drop(epoch_token, &own)
     }
 
     /// Kills a server and forgets it. `give_up` deals with its data.
     pub(super) fn vacate(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         context: &CallContext,
         give_up: impl FnOnce(Record) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (server, server_dir) = (fence.server, self.server_dirs.of(fence.server));
+        let (server, server_dir) = (epoch_token.server, self.server_dirs.of(epoch_token.server));
         let kill = || {
             self.runs.expect_end(server);
             guest(&server_dir).map_or(Ok(()), |guest| guest.kill())
         };
         // Kill before locking, to end a stop or a test boot that holds the locks.
-        self.fences.admit_wipe(fence).and_then(|_| kill())?;
+        self.epochs.admit_wipe(epoch_token).and_then(|_| kill())?;
         let _locks = (
             self.locks.take(server, LockKind::Volume, context)?,
             self.locks.take(server, LockKind::Power, context)?,
         );
-        let record = self.fences.admit_wipe(fence)?;
+        let record = self.epochs.admit_wipe(epoch_token)?;
         kill()?;
         self.runs.forget(&server_dir);
         clean_up(&server_dir);
@@ -117,6 +117,6 @@ impl Service {
         self.meters.forget(server);
         self.leases.forget_if_expired(server);
         let _removed_at_the_next_renewal = self.deadlines.follow();
-        self.fences.record_volume(fence, None).and(self.leases.save())
+        self.epochs.record_volume(epoch_token, None).and(self.leases.save())
     }
 }

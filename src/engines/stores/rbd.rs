@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{Attachment, Fence, OrphanedImage, Password};
+use engine_protocol::{Attachment, EpochToken, OrphanedImage, Password};
 use log_format::event::{CephPool, EngineKind, Problem};
 use log_format::ids::{Epoch, ServerId};
 use serde::{Deserialize, Serialize};
@@ -180,7 +180,7 @@ impl SharedPool {
     }
 
     /// Claims a server's images, and returns the clients that are fenced.
-    pub fn fence(&self, Fence { server, epoch }: Fence) -> Result<Vec<String>, Problem> {
+    pub fn fence(&self, EpochToken { server, epoch }: EpochToken) -> Result<Vec<String>, Problem> {
         let (_lock, claims) = (self.lock(server)?, self.claims(server));
         claims.fence_others(epoch, claims.claim(epoch)?)
     }
@@ -188,7 +188,7 @@ impl SharedPool {
     /// Makes an image this host's, and connects it. A guest that runs is ended if another host may
     /// have written meanwhile. Without one, the image grows if it needs to.
     pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
-        let Attachment { fence: Fence { server, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
+        let Attachment { epoch_token: EpochToken { server, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
         let (_lock, claims, device) = (self.lock(server)?, self.claims(server), self.device(server));
         self.finish_removal(server)?;
         let (bytes, stage) = (
@@ -218,11 +218,11 @@ impl SharedPool {
 
     /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
     pub fn inherit(&self, wanted: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
-        let (server, _lock) = (wanted.fence.server, self.lock(wanted.fence.server)?);
+        let (server, _lock) = (wanted.epoch_token.server, self.lock(wanted.epoch_token.server)?);
         if wanted.engine.is_none() && self.is_full() {
-            return self.discard(wanted.fence).map(|()| None);
+            return self.discard(wanted.epoch_token).map(|()| None);
         }
-        let epoch = self.claims(server).inherit(wanted.fence.epoch)?;
+        let epoch = self.claims(server).inherit(wanted.epoch_token.epoch)?;
         let kept = wanted.engine.zip(self.ceph.size(&self.device(server).image)?);
         let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
         let stage = if kept.is_some() { Stage::Left } else { Stage::Removed };
@@ -231,7 +231,7 @@ impl SharedPool {
     }
 
     /// Removes a server's images without a write, which a full Ceph would hold back for ever.
-    fn discard(&self, Fence { server, epoch }: Fence) -> Result<(), Problem> {
+    fn discard(&self, EpochToken { server, epoch }: EpochToken) -> Result<(), Problem> {
         let claims = self.claims(server);
         claims.newest_up_to(&claims.read()?, epoch).and_then(|_| self.disconnect(server, Duration::ZERO))?;
         for image in [disk::name_of(server), self.device(server).image] {
@@ -368,9 +368,9 @@ impl SharedPool {
     }
 
     /// Makes that folder empty.
-    pub(crate) fn begin_arrival(&self, fence: Fence) -> Result<PathBuf, Problem> {
-        let folder = self.arrival_folder(fence.server);
+    pub(crate) fn begin_arrival(&self, epoch_token: EpochToken) -> Result<PathBuf, Problem> {
+        let folder = self.arrival_folder(epoch_token.server);
         files::remove(&folder).and_then(|()| files::make_folder(&folder))?;
-        records::write(&folder.with_extension("json"), &fence.epoch).map(|()| folder)
+        records::write(&folder.with_extension("json"), &epoch_token.epoch).map(|()| folder)
     }
 }

@@ -58,7 +58,7 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
         Err(Failure { problem, was_incremental: true }) if fallback::is_store_failure(&problem) => problem,
         result => return result.map_err(|failure| failure.problem),
     };
-    tracing::warn!("vps" = %request.fence.server, problem = %first, "an incremental copy failed; a full one follows");
+    tracing::warn!("vps" = %request.epoch_token.server, problem = %first, "an incremental copy failed; a full one follows");
     match send_once(client, connect().await?, request, true, report).await {
         Ok(transfer) => Ok(Transfer { fallback: Some(fallback::reason(&first)), ..transfer }),
         Err(failure) => Err(fallback::combine_errors(&failure.problem, &first)),

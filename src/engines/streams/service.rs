@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use engine_protocol::{EngineResponse, Fence, Priority, TransferRequest};
+use engine_protocol::{EngineResponse, EpochToken, Priority, TransferRequest};
 use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
@@ -41,14 +41,14 @@ pub(crate) struct TransferOptions<'a> {
     pub(crate) promised_bytes: u64,
     /// Refuses an earlier epoch, so that a former owner of the server can neither send nor store a
     /// snapshot of it.
-    pub(crate) check_epoch: &'a (dyn Fn(Fence) -> Result<(), Problem> + Sync),
+    pub(crate) check_epoch: &'a (dyn Fn(EpochToken) -> Result<(), Problem> + Sync),
 }
 
 impl TransferContext<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.context.check().and_then(|()| (self.options.check_epoch)(self.request.fence))
+        self.context.check().and_then(|()| (self.options.check_epoch)(self.request.epoch_token))
     }
 }
 
@@ -66,8 +66,8 @@ pub(crate) fn serve(
 ) {
     let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
     let store = pools
-        .get(&pools.name_for(pool, request.fence.server))
-        .and_then(|store| (options.check_epoch)(request.fence).map(|()| store));
+        .get(&pools.name_for(pool, request.epoch_token.server))
+        .and_then(|store| (options.check_epoch)(request.epoch_token).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
     let line = Arc::new(HostConnection { socket, last_sent: Mutex::new(Instant::now()) });
@@ -83,7 +83,7 @@ pub(crate) fn serve(
         if let Err(problem) =
             background::run(options.priority, || run(&part).map_err(failed("copy the snapshot")))
         {
-            tracing::info!("vps" = %request.fence.server, ?side, %problem, "a transfer failed");
+            tracing::info!("vps" = %request.epoch_token.server, ?side, %problem, "a transfer failed");
             let _ = line.send_message(&Message::Failed(problem));
         }
     });

@@ -30,7 +30,7 @@ const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 const MAX_UNSPOOLED_BYTES: u64 = 16 << 20;
 
 pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
-    let (server, point) = (part.request.fence.server, part.request.point);
+    let (server, point) = (part.request.epoch_token.server, part.request.point);
     let _guard = part
         .store
         .inbox()

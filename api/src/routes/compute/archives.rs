@@ -9,7 +9,7 @@ mod passes;
 use api_types::compute::StartedTask;
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
-use engine_protocol::{ArchiveSession, ImportResult, Fence, Manifest, RepositorySession};
+use engine_protocol::{ArchiveSession, ImportResult, EpochToken, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, ServerOption, ServerSpec};
@@ -282,11 +282,11 @@ async fn fill_volume(
     };
     let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", task.to_string()))?;
     let visit = ServerAccess::new(call, subject.id, subject.customer, at.host)?.needing(Privilege::ServerEdit);
-    let fence = Fence { server: subject.id, epoch };
+    let epoch_token = EpochToken { server: subject.id, epoch };
     let request = match limit {
-        _ if !is_export => ArchiveSession::MoveIn(at.pool, fence, limit),
-        Some(bytes) => ArchiveSession::ImportWithin(at.pool, fence, bytes),
-        None => ArchiveSession::Import(at.pool, fence),
+        _ if !is_export => ArchiveSession::MoveIn(at.pool, epoch_token, limit),
+        Some(bytes) => ArchiveSession::ImportWithin(at.pool, epoch_token, bytes),
+        None => ArchiveSession::Import(at.pool, epoch_token),
     };
     send_archive(&visit, request, body).await
 }

@@ -76,12 +76,12 @@ fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first(
     cluster.work_until(Some(Step::ReplaceVolume));
     assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
     let manifests = Manifests { compute: cluster.state(), cluster: ClusterId::new([7; 16]) };
-    let Some(RemoteStep::InRepository(_, RepositoryRequest::Replace { fence, .. })) =
+    let Some(RemoteStep::InRepository(_, RepositoryRequest::Replace { epoch_token, .. })) =
         remote_step(manifests, &cluster.task())
     else {
         panic!("the backup is not fetched");
     };
-    assert_eq!(fence.epoch, cluster.task().epoch);
+    assert_eq!(epoch_token.epoch, cluster.task().epoch);
     assert_eq!(cluster.task().host(), cluster.server("pbx").place.host);
     let leftovers = cluster.state().leftovers().count();
     cluster.work_until(None);

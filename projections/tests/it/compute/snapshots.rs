@@ -13,10 +13,10 @@ impl Cluster {
     /// The point and the epoch with which the first host is to replace the volume.
     fn replacement(&self) -> (RecoveryPointId, Epoch) {
         let found = self.actions(ONE).into_iter().find_map(|action| {
-            let Action::Request(EngineRequest::ReplaceVolume { fence, point, .. }, _) = action else {
+            let Action::Request(EngineRequest::ReplaceVolume { epoch_token, point, .. }, _) = action else {
                 return None;
             };
-            Some((point, fence.epoch))
+            Some((point, epoch_token.epoch))
         });
         found.unwrap()
     }

@@ -68,7 +68,7 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     else {
         panic!()
     };
-    assert_eq!(sent.fence, *start, "the transfer does not keep the server from starting");
+    assert_eq!(sent.epoch_token, *start, "the transfer does not keep the server from starting");
     cluster.work_until(Some(Step::Stop));
     let [Action::Request(EngineRequest::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
     assert!(start.epoch < stop.epoch);

@@ -18,7 +18,7 @@ impl Engine {
             self.awaits_host = None;
             for server in self.startable.clone().into_iter().filter(|own| own.exclusivity == Exclusivity::Sole) {
                 let _said_in_its_log =
-                    self.finish(ceph, &EngineRequest::Start(server.fence, server.definition), now);
+                    self.finish(ceph, &EngineRequest::Start(server.epoch_token, server.definition), now);
             }
         }
     }
@@ -31,28 +31,28 @@ impl Engine {
         now: Duration,
     ) -> Vec<ServerId> {
         let is_wanted = |own: &Startable| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..));
-        let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.fence.server != own.fence.server);
+        let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.epoch_token.server != own.epoch_token.server);
         let all = self.startable.iter().filter(|own| is_wanted(own) && is_new(own)).chain(&self.borrowed);
         let all = Vec::from_iter(all.cloned());
         all.into_iter().filter_map(|server| self.start_alone(ceph, server, now)).collect()
     }
 
     fn start_alone(&mut self, ceph: &mut Ceph, server: Startable, now: Duration) -> Option<ServerId> {
-        let Startable { fence, definition, exclusivity } = server.clone();
+        let Startable { epoch_token, definition, exclusivity } = server.clone();
         if let (Exclusivity::Standby(_, point), false) = (exclusivity, self.borrowed.contains(&server)) {
-            self.find(ceph, fence.server).ok()?.is_none().then_some(())?;
-            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.server, point });
+            self.find(ceph, epoch_token.server).ok()?.is_none().then_some(())?;
+            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: epoch_token.server, point });
             let setup = GuestSetup::default();
             self.finish(
                 ceph,
-                &EngineRequest::MakeVolume { fence, pool, contents, password: None, setup },
+                &EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup },
                 now,
             )
             .ok()?;
             self.borrowed.push(server);
         }
-        self.leases.remove(&fence.server);
-        self.gates.remove(&fence.server);
-        self.finish(ceph, &EngineRequest::Start(fence, definition), now).ok().map(|_| fence.server)
+        self.leases.remove(&epoch_token.server);
+        self.gates.remove(&epoch_token.server);
+        self.finish(ceph, &EngineRequest::Start(epoch_token, definition), now).ok().map(|_| epoch_token.server)
     }
 }

@@ -1,6 +1,6 @@
 //! The images that a host has in the shared pool. It follows the product's `stores/rbd.rs`.
 
-use engine_protocol::{EngineResponse, Fence, OrphanedImage, SharedRequest};
+use engine_protocol::{EngineResponse, EpochToken, OrphanedImage, SharedRequest};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, ServerId};
 
@@ -55,15 +55,15 @@ impl Engine {
                 ceph.answer(self.host)?;
                 self.pools.insert(name.clone());
             }
-            SharedRequest::Fence(fence, _) => {
-                return ceph.claim(self.host, *fence).map(EngineResponse::Fenced);
+            SharedRequest::Fence(epoch_token, _) => {
+                return ceph.claim(self.host, *epoch_token).map(EngineResponse::Fenced);
             }
-            SharedRequest::Attach(wanted) => self.attach(ceph, wanted.fence, wanted.is_new)?,
-            SharedRequest::Detach(fence, _) => {
+            SharedRequest::Attach(wanted) => self.attach(ceph, wanted.epoch_token, wanted.is_new)?,
+            SharedRequest::Detach(epoch_token, _) => {
                 ceph.answer(self.host)?;
-                ceph.clients.retain(|own| (own.0, own.1) != (fence.server, self.host));
-                self.images.remove(&fence.server);
-                self.forget_volumes(fence.server);
+                ceph.clients.retain(|own| (own.0, own.1) != (epoch_token.server, self.host));
+                self.images.remove(&epoch_token.server);
+                self.forget_volumes(epoch_token.server);
             }
             SharedRequest::Inherit(wanted) => self.inherit(ceph, wanted)?,
             SharedRequest::Examine(_) => return Err(problem(ProblemCode::Invalid)),
@@ -71,26 +71,26 @@ impl Engine {
         Ok(EngineResponse::Done)
     }
 
-    pub(super) fn attach(&mut self, ceph: &mut Ceph, fence: Fence, is_new: bool) -> Result<(), Problem> {
-        let Fence { server, epoch } = fence;
+    pub(super) fn attach(&mut self, ceph: &mut Ceph, epoch_token: EpochToken, is_new: bool) -> Result<(), Problem> {
+        let EpochToken { server, epoch } = epoch_token;
         if !is_new {
-            self.record_use(fence, SHARED);
+            self.record_use(epoch_token, SHARED);
         }
         let mounted_in = self.images.get(&server).and_then(|old| old.mounted_in);
         self.images
             .insert(server, Image { epoch, mounted_in, stage: if is_new { Stage::New } else { Stage::Used } });
         if let Some(epoch) = mounted_in {
-            ceph.check(self.host, fence)?;
-            if ceph.is_taken(self.host, Fence { server, epoch }) || self.is_dead(ceph, server) {
+            ceph.check(self.host, epoch_token)?;
+            if ceph.is_taken(self.host, EpochToken { server, epoch }) || self.is_dead(ceph, server) {
                 self.disconnect(server);
             }
-            ceph.claim(self.host, fence)?;
+            ceph.claim(self.host, epoch_token)?;
         }
         self.connect(ceph, server)
     }
 
     fn inherit(&mut self, ceph: &mut Ceph, wanted: &OrphanedImage) -> Result<(), Problem> {
-        let (server, epoch) = (wanted.fence.server, ceph.inherit(self.host, wanted.fence)?);
+        let (server, epoch) = (wanted.epoch_token.server, ceph.inherit(self.host, wanted.epoch_token)?);
         let key = wanted.keep_as.map(|point| (SHARED.to_owned(), server, point));
         if wanted.engine.is_none() {
             ceph.store.forget(server);
@@ -111,7 +111,7 @@ impl Engine {
             self.images.get_mut(&server).filter(|own| own.stage == Stage::New || ceph.images.contains_key(&server));
         let image = image.filter(|_| !is_dead).ok_or_else(|| problem(ProblemCode::EngineFailed))?;
         if image.mounted_in.is_none() {
-            ceph.claim(self.host, Fence { server, epoch: image.epoch })?;
+            ceph.claim(self.host, EpochToken { server, epoch: image.epoch })?;
             ceph.images.insert(server, self.host);
             ceph.clients.insert((server, self.host, Client::Mount));
             image.mounted_in = Some(image.epoch);

@@ -1,7 +1,7 @@
 //! Makes, finds and removes a server's volumes. During a move within its host it has two. This
 //! follows the product's `service/volumes.rs` and `service/fences.rs`.
 
-use engine_protocol::{Contents, Fence, VOLUME_IN_THE_WAY};
+use engine_protocol::{Contents, EpochToken, VOLUME_IN_THE_WAY};
 use log_format::event::{RecoveryPoint, Problem, ProblemCode};
 use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use projections::decide::{Compute, Report, Server};
@@ -29,10 +29,10 @@ impl Engine {
         self.pool_of(server).map(str::to_owned).into_iter().chain(second).collect()
     }
 
-    pub(super) fn record_use(&mut self, fence: Fence, pool: &str) {
-        let record = self.records.entry(fence.server).or_default();
+    pub(super) fn record_use(&mut self, epoch_token: EpochToken, pool: &str) {
+        let record = self.records.entry(epoch_token.server).or_default();
         if record.volume.is_none() || record.second.as_deref() == Some(pool) {
-            record.second = record.volume.replace((pool.to_owned(), fence.epoch)).map(|(pool, _)| pool);
+            record.second = record.volume.replace((pool.to_owned(), epoch_token.epoch)).map(|(pool, _)| pool);
         }
     }
 
@@ -40,9 +40,9 @@ impl Engine {
         self.disk.volumes.keys().find(|key| key.0 == server && !self.is_unmounted).map(|key| key.1.clone())
     }
 
-    pub(super) fn record_found_volume(&mut self, fence: Fence) {
-        if let Some(pool) = self.local_volume(fence.server).filter(|_| self.pool_of(fence.server).is_none()) {
-            self.record_use(Fence { epoch: Epoch::default(), ..fence }, &pool);
+    pub(super) fn record_found_volume(&mut self, epoch_token: EpochToken) {
+        if let Some(pool) = self.local_volume(epoch_token.server).filter(|_| self.pool_of(epoch_token.server).is_none()) {
+            self.record_use(EpochToken { epoch: Epoch::default(), ..epoch_token }, &pool);
         }
     }
 
@@ -60,8 +60,8 @@ impl Engine {
         self.records.entry(server).and_modify(|own| (own.volume, own.second) = (None, None));
     }
 
-    fn is_recorded(&self, fence: Fence, pool: &str) -> bool {
-        self.records.get(&fence.server).is_some_and(|own| own.volume == Some((pool.to_owned(), fence.epoch)))
+    fn is_recorded(&self, epoch_token: EpochToken, pool: &str) -> bool {
+        self.records.get(&epoch_token.server).is_some_and(|own| own.volume == Some((pool.to_owned(), epoch_token.epoch)))
     }
 
     /// The pool and the writes of a server's volume. The one that it has last used comes first.
@@ -80,23 +80,23 @@ impl Engine {
     pub(super) fn draft(
         &mut self,
         ceph: &mut Ceph,
-        fence: Fence,
+        epoch_token: EpochToken,
         pool: &str,
         is_second: bool,
     ) -> Result<bool, Problem> {
-        let server = fence.server;
+        let server = epoch_token.server;
         let is_there = self.store(ceph, pool, server)?.volume(server, pool).is_some();
-        self.admit(fence)?;
+        self.admit(epoch_token)?;
         let present = self.find(ceph, server)?.map(|(pool, _)| pool);
         if is_there || (present.is_some() && !is_second) {
-            return if self.is_recorded(fence, pool) {
+            return if self.is_recorded(epoch_token, pool) {
                 Ok(false)
             } else {
                 Err(problem(ProblemCode::Invalid))
             };
         }
         let record = self.records.entry(server).or_default();
-        (record.volume, record.second) = (Some((pool.to_owned(), fence.epoch)), present);
+        (record.volume, record.second) = (Some((pool.to_owned(), epoch_token.epoch)), present);
         self.store(ceph, pool, server)?.drafts.insert(server);
         Ok(true)
     }
@@ -105,32 +105,32 @@ impl Engine {
     pub(super) fn make_volume(
         &mut self,
         ceph: &mut Ceph,
-        fence: Fence,
+        epoch_token: EpochToken,
         pool: &str,
         contents: &Contents,
     ) -> Result<(), Problem> {
-        let store = self.store(ceph, pool, fence.server)?;
-        store.drafts.remove(&fence.server);
-        if store.volume(fence.server, pool).is_some() {
+        let store = self.store(ceph, pool, epoch_token.server)?;
+        store.drafts.remove(&epoch_token.server);
+        if store.volume(epoch_token.server, pool).is_some() {
             return Ok(());
         }
         let writes = match contents {
             Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => 0,
             Contents::Point { of, point } => self.store(ceph, pool, *of)?.snapshot(pool, *of, *point)?,
         };
-        self.keep_volume(ceph, fence, pool, writes)
+        self.keep_volume(ceph, epoch_token, pool, writes)
     }
 
     /// Makes a volume from data that has come from outside the host's pools.
     pub(in crate::servers) fn fill_volume(
         &mut self,
         ceph: &mut Ceph,
-        fence: Fence,
+        epoch_token: EpochToken,
         pool: &str,
         writes: u64,
     ) -> Result<(), Problem> {
-        if self.draft(ceph, fence, pool, false)? {
-            self.keep_volume(ceph, fence, pool, writes)
+        if self.draft(ceph, epoch_token, pool, false)? {
+            self.keep_volume(ceph, epoch_token, pool, writes)
         } else {
             Ok(())
         }
@@ -139,7 +139,7 @@ impl Engine {
     fn keep_volume(
         &mut self,
         ceph: &mut Ceph,
-        Fence { server, epoch }: Fence,
+        EpochToken { server, epoch }: EpochToken,
         pool: &str,
         writes: u64,
     ) -> Result<(), Problem> {
@@ -154,20 +154,20 @@ impl Engine {
     pub(super) fn remove_replaced_volume(
         &mut self,
         ceph: &mut Ceph,
-        fence: Fence,
+        epoch_token: EpochToken,
         pool: &str,
         point: RecoveryPointId,
     ) -> Result<(), Problem> {
-        self.admit(fence)?;
-        let found = self.find(ceph, fence.server)?;
-        if found.is_some() && self.is_recorded(fence, pool) {
+        self.admit(epoch_token)?;
+        let found = self.find(ceph, epoch_token.server)?;
+        if found.is_some() && self.is_recorded(epoch_token, pool) {
             return Ok(());
         }
-        if self.guests.contains_key(&fence.server) || found.is_some_and(|(own, _)| own != pool) {
+        if self.guests.contains_key(&epoch_token.server) || found.is_some_and(|(own, _)| own != pool) {
             return Err(problem(ProblemCode::Invalid));
         }
-        let store = self.store(ceph, pool, fence.server)?;
-        store.snapshot(pool, fence.server, point).map(|_| store.wipe(fence.server, pool))
+        let store = self.store(ceph, pool, epoch_token.server)?;
+        store.snapshot(pool, epoch_token.server, point).map(|_| store.wipe(epoch_token.server, pool))
     }
 
     pub(super) fn wipe(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<(), Problem> {
@@ -187,10 +187,10 @@ impl Engine {
     pub(super) fn drop_volume(
         &mut self,
         ceph: &mut Ceph,
-        Fence { server, epoch }: Fence,
+        EpochToken { server, epoch }: EpochToken,
         pool: &str,
     ) -> Result<(), Problem> {
-        let known = self.fences.entry(server).or_default();
+        let known = self.epochs.entry(server).or_default();
         *known = (*known).max((epoch.next(), false));
         if Some(epoch) <= self.records.get(&server).and_then(|own| own.dropped) {
             return Ok(());

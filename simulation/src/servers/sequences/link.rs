@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Fence, Manifest, RepositoryRequest, TransferRequest};
+use engine_protocol::{EpochToken, Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
 use log_format::ids::{ClusterId, HostId, TaskId, PairingId, SecretId, ServerId};
 use projections::decide::{
@@ -157,11 +157,11 @@ impl World {
                 self.repository.insert(manifest.point.ok_or_else(missing)?, data);
                 return Ok(Output::Uploaded(1));
             }
-            RepositoryRequest::Restore { fence, pool, point, .. } => {
+            RepositoryRequest::Restore { epoch_token, pool, point, .. } => {
                 let engine = self.source.site.engines.get_mut(&host).ok_or_else(missing)?;
                 engine.fill_volume(
                     &mut self.source.site.ceph,
-                    fence,
+                    epoch_token,
                     &pool,
                     *self.repository.get(&point).ok_or_else(missing)?,
                 )?;
@@ -187,7 +187,7 @@ impl World {
         if self.source.follows(host) {
             self.tell_site(Some(manifest.id));
         }
-        let (pool, server) = (&transfer.from_pool, transfer.fence.server);
+        let (pool, server) = (&transfer.from_pool, transfer.epoch_token.server);
         let data = self.source.store(host, pool, server)?.snapshot(pool, server, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
         let (copy, site) = (Box::new(FoundRecoveryPoint { server: other_id(copy.server), ..copy }), SOURCE.to_owned());
@@ -197,7 +197,7 @@ impl World {
         let own = self.site.state().source_server(copy.server).cloned().ok_or_else(missing)?;
         if let Some((point, place)) = own.expected.filter(|(point, _)| *point == copy.point) {
             let engine = self.site.engine(place.host).ok_or_else(missing)?;
-            engine.admit(Fence { server: copy.server, epoch: own.epoch })?;
+            engine.admit(EpochToken { server: copy.server, epoch: own.epoch })?;
             engine.disk.snapshots.insert((place.pool, copy.server, point), data);
         }
         self.site.report(RemoteReport::Received { site, copy, answers_sip: true, keep }).map_err(refused)?;
@@ -210,7 +210,7 @@ impl World {
         transfer: &TransferRequest,
         is_last: bool,
     ) -> Result<Option<Output>, Problem> {
-        let (server, point) = (other_id(transfer.fence.server), transfer.point);
+        let (server, point) = (other_id(transfer.epoch_token.server), transfer.point);
         self.site
             .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), server, point, is_last })
             .map_err(refused)?;
@@ -218,9 +218,9 @@ impl World {
         let taken = state.server(server).and_then(|own| state.point(server, point, &own.place));
         let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
         let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.admit(transfer.fence)?;
-        let store = self.source.store(host, &transfer.to_pool, transfer.fence.server)?;
-        store.snapshots.insert((transfer.to_pool.clone(), transfer.fence.server, point), data);
+        engine.admit(transfer.epoch_token)?;
+        let store = self.source.store(host, &transfer.to_pool, transfer.epoch_token.server)?;
+        store.snapshots.insert((transfer.to_pool.clone(), transfer.epoch_token.server, point), data);
         self.hear_of_power_at_site();
         Ok(Some(sent()))
     }

@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Contents, Fence, GuestSetup};
+use engine_protocol::{Contents, EpochToken, GuestSetup};
 use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::RecoveryPointId;
 
@@ -38,7 +38,7 @@ const MAX_ENDED_IMPORTS: usize = 256;
 pub(in crate::service) struct Imports(Mutex<VecDeque<Import>>);
 
 struct Import {
-    fence: Fence,
+    epoch_token: EpochToken,
     state: State,
     /// When the host's task last waited for this import; `None`: it has not asked yet.
     awaited_at: Option<Instant>,
@@ -59,22 +59,22 @@ enum State {
 }
 
 impl Imports {
-    fn open(&self, fence: Fence) -> Result<(), Problem> {
+    fn open(&self, epoch_token: EpochToken) -> Result<(), Problem> {
         let mut imports = held(&self.0);
-        if imports.iter().any(|import| import.fence == fence && matches!(import.state, State::Open)) {
-            return Err(invalid(format!("another upload for {} is under way", fence.server)));
+        if imports.iter().any(|import| import.epoch_token == epoch_token && matches!(import.state, State::Open)) {
+            return Err(invalid(format!("another upload for {} is under way", epoch_token.server)));
         }
         let mut ended = 0;
         imports.retain(|import| {
             ended += usize::from(matches!(import.state, State::Ended(_)));
-            import.fence != fence && (matches!(import.state, State::Open) || ended < MAX_ENDED_IMPORTS)
+            import.epoch_token != epoch_token && (matches!(import.state, State::Open) || ended < MAX_ENDED_IMPORTS)
         });
-        imports.push_front(Import { fence, state: State::Open, awaited_at: None });
+        imports.push_front(Import { epoch_token, state: State::Open, awaited_at: None });
         Ok(())
     }
 
-    fn with<T>(&self, fence: Fence, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
-        held(&self.0).iter_mut().find(|import| import.fence == fence).map(visit)
+    fn with<T>(&self, epoch_token: EpochToken, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
+        held(&self.0).iter_mut().find(|import| import.epoch_token == epoch_token).map(visit)
     }
 }
 
@@ -83,13 +83,13 @@ impl Service {
     pub(super) fn import(
         &self,
         (pool, disk_bytes): (&str, Option<u64>),
-        fence: Fence,
+        epoch_token: EpochToken,
         sent: ArchiveContents,
         session: &Session,
     ) -> Result<(), Problem> {
-        self.imports.open(fence)?;
-        let result = self.while_wanted(fence, session, |context| {
-            let result = self.receive_volume((pool, disk_bytes), (fence, sent), session, context);
+        self.imports.open(epoch_token)?;
+        let result = self.while_wanted(epoch_token, session, |context| {
+            let result = self.receive_volume((pool, disk_bytes), (epoch_token, sent), session, context);
             if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
                 // An upload cannot be repeated from here, but the user's next one finds this room.
                 self.evict_cached_images(pool, 0);
@@ -97,41 +97,41 @@ impl Service {
             }
             result
         });
-        self.imports.with(fence, |import| import.state = State::Ended(result.clone()));
+        self.imports.with(epoch_token, |import| import.state = State::Ended(result.clone()));
         result
     }
 
-    pub(super) fn await_import(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn await_import(&self, epoch_token: EpochToken, context: &CallContext) -> Result<(), Problem> {
         let (began, mut has_polled) = (Instant::now(), false);
         loop {
-            let state = self.imports.with(fence, |import| {
+            let state = self.imports.with(epoch_token, |import| {
                 import.awaited_at = Some(Instant::now());
                 import.state.clone()
             });
             match state {
                 Some(State::Open) => {}
-                Some(State::Ended(_)) if self.has_volume_of(fence) == Ok(true) => return Ok(()),
+                Some(State::Ended(_)) if self.has_volume_of(epoch_token) == Ok(true) => return Ok(()),
                 Some(State::Ended(result)) => {
-                    return result.and(Err(failed(format!("the imported volume of {} is gone", fence.server))));
+                    return result.and(Err(failed(format!("the imported volume of {} is gone", epoch_token.server))));
                 }
                 // An earlier service may have made the volume.
-                None if !std::mem::replace(&mut has_polled, true) && self.has_volume_of(fence)? => {
+                None if !std::mem::replace(&mut has_polled, true) && self.has_volume_of(epoch_token)? => {
                     return Ok(());
                 }
                 None if began.elapsed() >= OPENING_TIMEOUT => {
                     return Err(failed("no archive has arrived for a minute; start the import again"));
                 }
-                None => self.fences.admit(fence).map(drop)?,
+                None => self.epochs.admit(epoch_token).map(drop)?,
             }
             context.check()?;
             thread::sleep(CUT_CHECK_INTERVAL);
         }
     }
 
-    fn has_volume_of(&self, fence: Fence) -> Result<bool, Problem> {
-        match self.fences.admit(fence)?.volume {
-            Some((pool, epoch)) if epoch == fence.epoch => {
-                Ok(self.pools.get(&pool)?.volume(fence.server)?.is_some())
+    fn has_volume_of(&self, epoch_token: EpochToken) -> Result<bool, Problem> {
+        match self.epochs.admit(epoch_token)?.volume {
+            Some((pool, epoch)) if epoch == epoch_token.epoch => {
+                Ok(self.pools.get(&pool)?.volume(epoch_token.server)?.is_some())
             }
             Some(_) | None => Ok(false),
         }
@@ -140,14 +140,14 @@ impl Service {
     /// Runs `work`, and interrupts it once the import is no longer wanted. That is then its problem.
     fn while_wanted(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         session: &Session,
         work: impl FnOnce(&CallContext) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let (context, (done, is_done)) = (&CallContext::default(), mpsc::channel::<()>());
         let watch = move || {
             while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                if let Err(problem) = self.check_wanted(fence, session) {
+                if let Err(problem) = self.check_wanted(epoch_token, session) {
                     context.cancel();
                     session.shut_down(Shutdown::Read);
                     return Some(problem);
@@ -163,26 +163,26 @@ impl Service {
         })
     }
 
-    fn check_wanted(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
+    fn check_wanted(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
         if session.is_cut() {
             return Err(failed("the upload was interrupted; start the import again"));
         }
-        let awaited_at = self.imports.with(fence, |import| import.awaited_at).flatten();
+        let awaited_at = self.imports.with(epoch_token, |import| import.awaited_at).flatten();
         if awaited_at.is_some_and(|time| time.elapsed() >= ABANDON_DELAY) {
             return Err(failed("the import's task was cancelled"));
         }
-        self.fences.admit(fence).map(drop)
+        self.epochs.admit(epoch_token).map(drop)
     }
 
     fn receive_volume(
         &self,
         (pool, disk_bytes): (&str, Option<u64>),
-        (fence, sent): (Fence, ArchiveContents),
+        (epoch_token, sent): (EpochToken, ArchiveContents),
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (server, store) = (fence.server, self.pools.get(pool)?);
-        let _lock = self.lock(fence, LockKind::Volume, context)?;
+        let (server, store) = (epoch_token.server, self.pools.get(pool)?);
+        let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         if let Some((_, folder)) = self.find_volume(server)? {
             return Err(invalid(format!("{server} has a volume here already, in {}", folder.display())));
         }
@@ -199,7 +199,7 @@ impl Service {
                 quoted(pool)
             )));
         }
-        self.fences.record_volume(fence, Some(pool))?;
+        self.epochs.record_volume(epoch_token, Some(pool))?;
         let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), server, point: None })?;
         let draft = store.draft(server, None, context)?;
         let original = archive.as_ref().map_or(server, |archive| archive.manifest.id);
@@ -224,7 +224,7 @@ impl Service {
         };
         engine(store.kind().engine()).fill(&draft, &source, context)?;
         context.check()?;
-        self.fences.admit(fence)?;
+        self.epochs.admit(epoch_token)?;
         store.finish(server).map(drop)
     }
 }

@@ -27,7 +27,7 @@ impl Service {
         disk_bytes: Option<u64>,
         session: &Session,
     ) -> Result<(), Problem> {
-        let (epoch, server_dir) = (self.fences.epoch(server)?, self.server_dirs.of(server));
+        let (epoch, server_dir) = (self.epochs.epoch(server)?, self.server_dirs.of(server));
         let require_stopped = || match guest(&server_dir) {
             Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
             None => Ok(()),
@@ -42,7 +42,7 @@ impl Service {
             staged.check_identity(&volume)?;
             let _power = self.locks.take(server, LockKind::Power, context)?;
             require_stopped()?;
-            if self.fences.epoch(server)? != epoch {
+            if self.epochs.epoch(server)? != epoch {
                 return Err(failed("the server was moved or rolled back during the pass; try again"));
             }
             let arrival = staged.apply(&volume)?;

@@ -96,7 +96,7 @@ impl Service {
             }
         }
         let epoch =
-            Epoch::new(self.fences.epoch(server)?.get().saturating_add(self.fences.is_wiped(server).into()));
+            Epoch::new(self.epochs.epoch(server)?.get().saturating_add(self.epochs.is_wiped(server).into()));
         Ok(StoredServer { server, engine, epoch, copies, host_name: name.into_inner() })
     }
 }

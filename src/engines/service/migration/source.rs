@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
-use engine_protocol::Fence;
+use engine_protocol::EpochToken;
 use engine_protocol::session::MAX_BODY;
 use log_format::event::Problem;
 use log_format::ids::Epoch;
@@ -22,14 +22,14 @@ use crate::service::{Service, guest};
 use crate::stores::parts_of;
 
 impl Service {
-    pub(super) fn send_machine(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
-        let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
+    pub(super) fn send_machine(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
+        let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
         let (_volume, _power, server_dir) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.server));
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(epoch_token.server));
         // The target would not know that it has to thaw the machine.
         agent::thaw_at(&server_dir)?;
-        self.flush_image(fence.server);
-        let ((hardware, volume), mut side) = (self.describe_machine(fence.server)?, Side::source(&server_dir)?);
+        self.flush_image(epoch_token.server);
+        let ((hardware, volume), mut side) = (self.describe_machine(epoch_token.server)?, Side::source(&server_dir)?);
         let pair = || UnixStream::pair().failed_to("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
         let sent = with_link(session, |link, pumps| {
@@ -45,14 +45,14 @@ impl Service {
             link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
             let paused = side.send_memory(its_memory, &check)?;
             link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
-            self.fences.admit(fence)?;
+            self.epochs.admit(epoch_token)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
-            records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &fence.epoch)?;
+            records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &epoch_token.epoch)?;
             link.send(&Message::Go(millis(paused.elapsed()).try_into().unwrap_or(u32::MAX)))
         });
         drop(side);
         if let Err(problem) = migration::give_up(&server_dir) {
-            tracing::warn!("vps" = %fence.server, "cannot clean up after a live move: {problem}");
+            tracing::warn!("vps" = %epoch_token.server, "cannot clean up after a live move: {problem}");
         }
         sent
     }
@@ -84,10 +84,10 @@ fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
 
 /// Lets a machine that was handed over run again. A later epoch at the source proves that the log
 /// has undone the move. The caller holds the lock `Power`.
-pub(in crate::service) fn take_back(server_dir: &ServerDir, fence: Fence) -> Result<(), Problem> {
+pub(in crate::service) fn take_back(server_dir: &ServerDir, epoch_token: EpochToken) -> Result<(), Problem> {
     let path = Mark::HandedOver.path(server_dir);
     // A power cut may have left the file empty.
-    if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < fence.epoch) {
+    if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < epoch_token.epoch) {
         // The target may have written to the same disk, which the memory here would not match.
         guest(server_dir).filter(|_| is_in_shared_pool(server_dir)).map_or(Ok(()), |guest| guest.kill())?;
         records::remove(&path).failed_to("take the machine back")?;

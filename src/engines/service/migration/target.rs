@@ -5,7 +5,7 @@ use std::io::Write;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
-use engine_protocol::{Fence, Hardware, RunConfig};
+use engine_protocol::{EpochToken, Hardware, RunConfig};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::Epoch;
 
@@ -48,26 +48,26 @@ impl Service {
 
     pub(super) fn receive_machine(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         definition: &RunConfig,
         session: &Session,
     ) -> Result<(), Problem> {
         checks::check_definition(definition)?;
-        let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
+        let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
         let (_volume, _power, server_dir) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.server));
-        self.shutdown.allow_start().and(self.leases.allow_start(fence.server))?;
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(epoch_token.server));
+        self.shutdown.allow_start().and(self.leases.allow_start(epoch_token.server))?;
         self.settle_arrival(&server_dir)?;
-        if let Some((_, folder)) = self.find_volume(fence.server)? {
+        if let Some((_, folder)) = self.find_volume(epoch_token.server)? {
             let folder = folder.display();
             return Err(invalid(format!(
                 "{} has a volume here already; remove {folder} if it is not needed",
-                fence.server
+                epoch_token.server
             )));
         }
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
-        records::write(&Mark::Arriving.path(&server_dir), &(fence.epoch, 0))?;
-        let received = with_link(session, |link, pumps| self.receive_over(link, pumps, (fence, definition)));
+        records::write(&Mark::Arriving.path(&server_dir), &(epoch_token.epoch, 0))?;
+        let received = with_link(session, |link, pumps| self.receive_over(link, pumps, (epoch_token, definition)));
         received.and(self.settle_arrival(&server_dir))
     }
 
@@ -75,9 +75,9 @@ impl Service {
         &self,
         link: &Link<'_>,
         pumps: &Pumps<'_, '_>,
-        (fence, definition): (Fence, &RunConfig),
+        (epoch_token, definition): (EpochToken, &RunConfig),
     ) -> Result<(), Problem> {
-        let (server_dir, context, never_cancel) = (self.server_dirs.of(fence.server), CallContext::default(), || Ok(()));
+        let (server_dir, context, never_cancel) = (self.server_dirs.of(epoch_token.server), CallContext::default(), || Ok(()));
         let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(unexpected_message()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
@@ -86,16 +86,16 @@ impl Service {
         };
         let shared = parts_of(&definition.pool).map(|(pool, _)| self.pools.shared(pool)).transpose()?;
         let volume = if let Some(pool) = &shared {
-            pool.begin_arrival(fence).and_then(|folder| fill(&folder).map(|()| folder))?
+            pool.begin_arrival(epoch_token).and_then(|folder| fill(&folder).map(|()| folder))?
         } else {
             let store = self.pools.get(&definition.pool)?;
-            self.fences.record_volume(fence, Some(&definition.pool))?;
-            fill(&store.draft(fence.server, None, &context)?).and_then(|()| store.finish(fence.server))?
+            self.epochs.record_volume(epoch_token, Some(&definition.pool))?;
+            fill(&store.draft(epoch_token.server, None, &context)?).and_then(|()| store.finish(epoch_token.server))?
         };
         let launch = || qemu::launch(&server_dir, &machine.definition, &volume, Some(&machine));
         bridges::check_all(&machine.definition)?;
-        self.boot_with(fence, &machine.definition, launch)?;
-        self.take_over_deadlines(fence.server);
+        self.boot_with(epoch_token, &machine.definition, launch)?;
+        self.take_over_deadlines(epoch_token.server);
         self.filters.follow(&server_dir, definition)?;
         limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
         let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
@@ -112,20 +112,20 @@ impl Service {
         link.send(&Message::Ready)?;
         side.await_machine(&|| link.check())?;
         // Once the source has this message, only the log can give the machine back to it.
-        self.fences.admit(fence).and(self.leases.allow_start(fence.server))?;
+        self.epochs.admit(epoch_token).and(self.leases.allow_start(epoch_token.server))?;
         link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
         let Message::Go(millis) = link.receive(&is_there)? else { return Err(unexpected_message()) };
         side.resume()?;
-        note_arrival(&server_dir, (fence.epoch, millis))
+        note_arrival(&server_dir, (epoch_token.epoch, millis))
     }
 
-    pub(super) fn conclude(&self, fence: Fence, context: &CallContext) -> Result<Option<u32>, Problem> {
-        let _volume = self.lock(fence, LockKind::Volume, context)?;
-        let (_power, server_dir) = (self.lock(fence, LockKind::Power, context)?, self.server_dirs.of(fence.server));
+    pub(super) fn conclude(&self, epoch_token: EpochToken, context: &CallContext) -> Result<Option<u32>, Problem> {
+        let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
+        let (_power, server_dir) = (self.lock(epoch_token, LockKind::Power, context)?, self.server_dirs.of(epoch_token.server));
         self.settle_arrival(&server_dir)?;
         let arrival = records::read::<Arrival>(&Mark::Arrived.path(&server_dir))?;
         Ok(arrival
-            .filter(|(epoch, _)| [*epoch, epoch.next()].contains(&fence.epoch))
+            .filter(|(epoch, _)| [*epoch, epoch.next()].contains(&epoch_token.epoch))
             .map(|(_, millis)| millis))
     }
 
@@ -149,7 +149,7 @@ impl Service {
             return note_arrival(server_dir, noted.unwrap_or(arrival));
         }
         self.stop_locked(server_dir, std::time::Duration::ZERO)?;
-        if let Some(pool) = self.fences.pool_of(server_dir.server).filter(|pool| parts_of(pool).is_none()) {
+        if let Some(pool) = self.epochs.pool_of(server_dir.server).filter(|pool| parts_of(pool).is_none()) {
             self.pools.get(&pool)?.wipe(server_dir.server)?;
         }
         records::remove(&server_dir.folder).failed_to("remove the server's definition")

@@ -21,16 +21,16 @@ impl Service {
         let (pool, server) = match request {
             Request::Points { server, pool } | Request::Measure { server, pool, .. } => (pool, *server),
             Request::CheckRequirements(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.server),
-            Request::MakeVolume { fence, pool, .. }
-            | Request::ReplaceVolume { fence, pool, .. }
+            Request::MakeVolume { epoch_token, pool, .. }
+            | Request::ReplaceVolume { epoch_token, pool, .. }
             | Request::Repository(
                 _,
-                RepositoryRequest::Restore { fence, pool, .. }
-                | RepositoryRequest::Replace { fence, pool, .. },
-            ) => (pool, fence.server),
+                RepositoryRequest::Restore { epoch_token, pool, .. }
+                | RepositoryRequest::Replace { epoch_token, pool, .. },
+            ) => (pool, epoch_token.server),
             Request::Repository(_, RepositoryRequest::Find { server, pool, .. }) => (pool, *server),
-            Request::Start(fence, own) | Request::Reconfigure(fence, own) | Request::TestBoot(fence, own) => {
-                (&mut own.pool, fence.server)
+            Request::Start(epoch_token, own) | Request::Reconfigure(epoch_token, own) | Request::TestBoot(epoch_token, own) => {
+                (&mut own.pool, epoch_token.server)
             }
             Request::Repository(_, RepositoryRequest::Upload { pool, manifest, .. }) => (pool, manifest.id),
             _ => return,

@@ -11,7 +11,7 @@ use engine_protocol::{Contents, EngineRequest, SnapshotTrouble};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, WORKSPACE, fence, image, make, require_root, not_run, output_of, point, server, wait_until,
+    Host, WORKSPACE, epoch_token, image, make, require_root, not_run, output_of, point, server, wait_until,
 };
 use crate::machines::{ANSWER, PACK, empty_disk};
 use crate::ports::in_mode;
@@ -54,17 +54,17 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
         Command::new("sh").args(["-c", PACK]).arg(kernel).args([INIT, ANSWER]).current_dir(&host.scratch.0),
     );
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
-    host.ok(make(fence(1), image(&host.scratch.0), None));
+    host.ok(make(epoch_token(1), image(&host.scratch.0), None));
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.name_servers = vec!["10.9.0.53".parse().unwrap()];
-    host.ok(EngineRequest::Start(fence(1), definition));
+    host.ok(EngineRequest::Start(epoch_token(1), definition));
     wait_until("the agent answers", || host.open(script(1, "true")).is_ok());
     assert!(run(&host, "cat /said; : >/said").contains("bound 10.9.0.1 24 10.9.0.254 10.9.0.53 pbx1\n"));
     commands_pass_through(&host);
     files_are_copied(&host);
 
     run(&host, "echo unsynced >/disk/last");
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     assert_eq!(run(&host, "echo more >/disk/later; cat /said"), "freeze\nthaw\n");
     assert_eq!(
         host.beside_service("/usr/sbin/debugfs -R 'cat last' pools/*/*/points/*/files/disk.raw"),
@@ -87,8 +87,8 @@ fn a_routed_address_is_served_too(host: &Host) {
     let nic = definition.nic.as_mut().unwrap();
     (nic.address, nic.gateway) = ("203.0.113.0/32".parse().unwrap(), [169, 254, 1, 1].into());
     nic.bridge = Some("br8".to_owned());
-    host.ok(make(fence(4), image(&host.scratch.0), None));
-    host.ok(EngineRequest::Start(fence(4), definition));
+    host.ok(make(epoch_token(4), image(&host.scratch.0), None));
+    host.ok(EngineRequest::Start(epoch_token(4), definition));
     wait_until("the agent answers", || host.open(script(4, "true")).is_ok());
     let said = host.session(script(4, "cat /said"), b"").text();
     assert!(said.contains("bound 203.0.113.0 32 169.254.1.1 "), "{said}");
@@ -97,8 +97,8 @@ fn a_routed_address_is_served_too(host: &Host) {
 
 fn trimmed_data_leaves_the_next_snapshot(host: &Host) {
     let lines_in_a_copy = |number| {
-        host.ok(EngineRequest::Snapshot(fence(1), point(number)));
-        host.ok(make(fence(number), Contents::Point { of: server(1), point: point(number) }, None));
+        host.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
+        host.ok(make(epoch_token(number), Contents::Point { of: server(1), point: point(number) }, None));
         let disk = std::fs::read(host.volume(number).join("disk.qcow2")).unwrap();
         String::from_utf8_lossy(&disk).matches("voicemail").count()
     };

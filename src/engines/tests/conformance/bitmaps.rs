@@ -10,7 +10,7 @@ use log_format::ids::{HostId, TaskId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cloud_images::shell;
-use crate::host::{Host, POOL, block_on, fence, fence_in, image, make, require_root, output_of, point, server};
+use crate::host::{Host, POOL, block_on, epoch_token, epoch_token_in, image, make, require_root, output_of, point, server};
 use crate::machines::disk_of;
 use crate::small_machine::monitor;
 
@@ -31,7 +31,7 @@ impl Pair {
             mib * MIB - 512
         );
         shell(&source.scratch.0, &script);
-        source.ok(make(fence(1), image(&source.scratch.0.join("model")), None));
+        source.ok(make(epoch_token(1), image(&source.scratch.0.join("model")), None));
         Self { source, target }
     }
 
@@ -50,10 +50,10 @@ impl Pair {
     }
 
     fn copy(&self, number: u8) -> Transfer {
-        self.source.ok(EngineRequest::Snapshot(fence(1), point(number)));
+        self.source.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
         let request = TransferRequest {
             task: TaskId::new([number; 16]),
-            fence: fence(1),
+            epoch_token: epoch_token(1),
             point: point(number),
             from_pool: POOL.to_owned(),
             to_host: HostId::new(2),
@@ -84,7 +84,7 @@ impl Pair {
                 pool: POOL.to_owned(),
                 point: point(number - 1),
             });
-            let clone = fence_in(2, number.into());
+            let clone = epoch_token_in(2, number.into());
             host.ok(make(clone, Contents::Point { of: server(1), point: point(number) }, None));
             let disk = disk_of(host, 2);
             shell(
@@ -130,7 +130,7 @@ fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
     shell(&source.scratch.0, &format!("kill -9 {}; truncate -s 32M model", source.process(1, "qemu.pid")));
     source.stop(1, 0);
     source.ok(EngineRequest::Start(
-        fence(1),
+        epoch_token(1),
         RunConfig { options: vec![ServerOption::Disk(32 * MIB)], ..source.definition(1) },
     ));
     assert!(changes(&[], 64 << 10).unwrap().contains("QEMU was killed"));
@@ -155,9 +155,9 @@ fn its_export_has_one_raw_disk(host: &Host, number: u8) {
 
 fn a_rollback_needs_no_full_snapshot(host: &Host, number: u8) {
     host.stop(1, 0);
-    let (fence, before) = (fence_in(1, 2), bytes_of_snapshots(host));
-    host.ok(EngineRequest::ReplaceVolume { fence, pool: POOL.to_owned(), point: point(number) });
-    host.ok(EngineRequest::Snapshot(fence, point(99)));
+    let (epoch_token, before) = (epoch_token_in(1, 2), bytes_of_snapshots(host));
+    host.ok(EngineRequest::ReplaceVolume { epoch_token, pool: POOL.to_owned(), point: point(number) });
+    host.ok(EngineRequest::Snapshot(epoch_token, point(99)));
     assert!(bytes_of_snapshots(host) < before + MIB);
 }
 

@@ -6,7 +6,7 @@ use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig, Runni
 use engines::{BridgeView, Interface, Uplink};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, image, make, make_template, require_root, running, server, wait_until};
+use crate::host::{Host, epoch_token, image, make, make_template, require_root, running, server, wait_until};
 use crate::machines::empty_disk;
 
 /// A bridge as earlier versions made it.
@@ -28,11 +28,11 @@ fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> EngineRequest
         nic.address = format!("10.{network}.0.{number}/24").parse().unwrap();
         (nic.gateway, nic.bridge) = ([10, network, 0, 254].into(), Some(bridge.to_owned()));
     });
-    EngineRequest::Start(fence(number), definition)
+    EngineRequest::Start(epoch_token(number), definition)
 }
 
 fn awaiting(host: &Host, number: u8) -> EngineRequest {
-    EngineRequest::Start(fence(number), with_nic(host, number, |nic| nic.awaits_bridge = true))
+    EngineRequest::Start(epoch_token(number), with_nic(host, number, |nic| nic.awaits_bridge = true))
 }
 
 fn addresses(host: &Host, bridge: &str) -> Vec<String> {
@@ -51,9 +51,9 @@ fn host_with(kind: StoreKind, servers: u8) -> Host {
     for number in 1..=servers {
         host.ok(match kind {
             StoreKind::Qcow2 | StoreKind::Rbd => {
-                make(fence(number), image(&empty_disk(&host.scratch.0, "disk", &[])), None)
+                make(epoch_token(number), image(&empty_disk(&host.scratch.0, "disk", &[])), None)
             }
-            StoreKind::Btrfs | StoreKind::Zfs => make_template(fence(number), "busybox"),
+            StoreKind::Btrfs | StoreKind::Zfs => make_template(epoch_token(number), "busybox"),
         });
     }
     host
@@ -63,7 +63,7 @@ fn host_with(kind: StoreKind, servers: u8) -> Host {
 fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
     require_root!();
     let host = host_with(StoreKind::Btrfs, 1);
-    let start = || EngineRequest::Start(fence(1), host.definition(1));
+    let start = || EngineRequest::Start(epoch_token(1), host.definition(1));
     host.refuses(awaiting(&host, 1), ProblemCode::Missing, "waits for the bridge 'br9'");
     ip(&host, "link add lan up type veth peer name wire; link set wire up; address add 192.0.2.5/24 dev lan");
     for (way, words) in [

@@ -3,7 +3,7 @@
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::{Capacity, PoolChange, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, mac, require_root};
+use crate::host::{Host, POOL, epoch_token, mac, require_root};
 use crate::image_files::SMALL_ROOT;
 
 fn capacity(host: &Host, gateways: &[&str]) -> Capacity {
@@ -40,7 +40,7 @@ fn a_pool_is_removed_with_its_cached_images_but_not_with_a_server() {
     host.ok(host.make_from(1, "root"));
     host.refuses(remove.clone(), ProblemCode::Invalid, "move or delete that server");
     host.ok(host.make_from(2, "root"));
-    [1, 2].into_iter().for_each(|number| drop(host.ok(EngineRequest::Wipe(fence(number)))));
+    [1, 2].into_iter().for_each(|number| drop(host.ok(EngineRequest::Wipe(epoch_token(number)))));
     assert_eq!(host.in_pool("points").len(), 1);
     let EngineResponse::Capabilities(capabilities) = host.ok(remove) else { panic!("another answer") };
     assert_eq!((capabilities.pools, capacity(&host, &[]).pools), (vec![], vec![]));

@@ -9,7 +9,7 @@ use engine_protocol::session::{Exec, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
 use log_format::event::{CpuModel, Cpus, ProblemCode, StoreKind, ServerOption};
 
-use crate::host::{Host, WORKSPACE, fence, image, make, require_root, output_of, point, server};
+use crate::host::{Host, WORKSPACE, epoch_token, image, make, require_root, output_of, point, server};
 use crate::machines::disk_of;
 
 /// How long an emulated Debian may take to boot on a busy machine.
@@ -35,11 +35,11 @@ fn host_with_disks() -> Host {
 }
 
 fn make_with(number: u8, contents: Contents, password: Option<&str>, setup: GuestSetup) -> EngineRequest {
-    let EngineRequest::MakeVolume { pool, .. } = make(fence(number), contents.clone(), None) else {
+    let EngineRequest::MakeVolume { pool, .. } = make(epoch_token(number), contents.clone(), None) else {
         panic!()
     };
     let password = password.map(|word| Password(word.to_owned()));
-    EngineRequest::MakeVolume { fence: fence(number), pool, contents, password, setup }
+    EngineRequest::MakeVolume { epoch_token: epoch_token(number), pool, contents, password, setup }
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn every_format_gives_the_same_disk_and_is_read_without_root() {
     require_root!();
     let host = host_with_disks();
     for (number, name) in (1..).zip(["raw", "qcow2", "vmdk", "vhdx", "ova"]) {
-        host.ok(make(fence(number), image(&host.scratch.0.join(name)), None));
+        host.ok(make(epoch_token(number), image(&host.scratch.0.join(name)), None));
         shell(
             &host.scratch.0,
             &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
@@ -62,7 +62,7 @@ fn every_format_gives_the_same_disk_and_is_read_without_root() {
     shell(folder, &with_extent("$PWD/secret"));
     shell(folder, "cp raw secret; chmod 600 secret; qemu-img info -f vmdk extent");
     host.refuses(
-        make(fence(9), image(&folder.join("extent")), None),
+        make(epoch_token(9), image(&folder.join("extent")), None),
         ProblemCode::Invalid,
         "Permission denied",
     );
@@ -106,7 +106,7 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
         (": >bad", "no known format"),
     ] {
         shell(&host.scratch.0, &format!("rm -f bad; {script}"));
-        host.refuses(make(fence(1), image(&host.scratch.0.join("bad")), None), ProblemCode::Invalid, words);
+        host.refuses(make(epoch_token(1), image(&host.scratch.0.join("bad")), None), ProblemCode::Invalid, words);
     }
 }
 
@@ -128,7 +128,7 @@ fn an_ova_is_read_through_its_descriptor() {
     );
     for (number, script) in (1..).zip(scripts) {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
-        host.ok(make(fence(number), image(&host.scratch.0.join("given")), None));
+        host.ok(make(epoch_token(number), image(&host.scratch.0.join("given")), None));
         shell(
             &host.scratch.0,
             &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
@@ -163,7 +163,7 @@ fn a_file_that_fails_a_proof_of_its_own_is_refused() {
         ("printf 'VMA\\0' >given", "vma extract"),
     ] {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
-        let said = host.execute(make(fence(1), image(&host.scratch.0.join("given")), None)).expect_err(script);
+        let said = host.execute(make(epoch_token(1), image(&host.scratch.0.join("given")), None)).expect_err(script);
         assert!(said.detail.contains(words), "{script}: {said}");
     }
 }
@@ -186,10 +186,10 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
         host.ok(make_with(number, Contents::Point { of: server(1), point: point(1) }, None, setup));
         started(number)
     };
-    host.ok(make(fence(1), image(&host.scratch.0.join("raw")), None));
+    host.ok(make(epoch_token(1), image(&host.scratch.0.join("raw")), None));
     shell(&host.volume(1), "sed -i s/7.2/7.1/ identity.json");
     host.ok(EngineRequest::Start(
-        fence(1),
+        epoch_token(1),
         RunConfig { options: vec![ServerOption::CpuModel(CpuModel::V3)], ..host.definition(1) },
     ));
     let first = started(1);
@@ -197,7 +197,7 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
         first.0 == server(1).to_string() && first.1 == "pc-q35-7.1" && first.2.contains("avx2=on"),
         "{first:?}"
     );
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     assert_eq!(copy(2, GuestSetup::default()), first);
     assert_eq!(
         copy(3, GuestSetup { is_clone: true, ..GuestSetup::default() }),
@@ -223,15 +223,15 @@ fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
     let setup = |bytes| GuestSetup { options: sized(bytes), ..GuestSetup::default() };
     host.refuses(make_with(1, raw.clone(), None, setup(16 << 20)), ProblemCode::Invalid, "cannot shrink");
     host.ok(make_with(1, raw, Some("a word for root"), setup(64 << 20)));
-    host.ok(EngineRequest::Start(fence(1), RunConfig { options: sized(64 << 20), ..host.definition(1) }));
+    host.ok(EngineRequest::Start(epoch_token(1), RunConfig { options: sized(64 << 20), ..host.definition(1) }));
     assert_eq!(host.usage(1).provisioned_bytes, 64 << 20);
     host.stop(1, 0);
     shell(
         &host.volume(1),
         "printf mark >>uefi-variables; grep -qF '$6$' cloud-init.json; ! grep 'a word' cloud-init.json",
     );
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
+    host.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(1) }, None));
     for name in ["uefi-variables", "cloud-init.json"] {
         assert!(fs::read(host.volume(1).join(name)).unwrap() == fs::read(host.volume(2).join(name)).unwrap());
     }
@@ -274,7 +274,7 @@ fn start_debian(options: Vec<ServerOption>) -> (Host, RunConfig) {
     host.ok(make_with(1, image(&host.scratch.0.join("disk.qcow2")), Some("a word for root"), setup));
     let name_servers = vec!["10.9.0.53".parse().unwrap()];
     let definition = RunConfig { options, name_servers, memory_bytes: 512 << 20, ..host.definition(1) };
-    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     (host, definition)
 }
 
@@ -303,7 +303,7 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     assert!(host.stop(1, 300).unwrap().is_graceful);
     definition.name = "renamed".to_owned();
     definition.nic.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
-    host.ok(EngineRequest::Start(fence(1), definition));
+    host.ok(EngineRequest::Start(epoch_token(1), definition));
     assert_eq!(
         over_ssh(&host, "10.9.0.77", &format!("hostname; {unchanging}")),
         format!("renamed\n{before}")

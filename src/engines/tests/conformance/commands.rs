@@ -9,7 +9,7 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing};
 use log_format::event::{Problem, StoreKind};
 
-use crate::host::{Host, POOL, fence, make_template, require_root, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, make_template, require_root, point, server, wait_until};
 use crate::session::{Session, script};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
@@ -18,13 +18,13 @@ const HOOK: &str = "/etc/palisade/snapshot-hook";
 fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.refuses_session(script(1, "true"), Invalid, "does not run");
     host.refuses_session(script(2, "true"), Missing, "no volume");
     // The monitor of a container without a bridge is in another network namespace than the service.
     let mut isolated = host.definition(1);
     isolated.isolate();
-    host.ok(EngineRequest::Start(fence(1), isolated));
+    host.ok(EngineRequest::Start(epoch_token(1), isolated));
 
     streams_and_exit_codes_pass_through(&host);
     a_user_gets_its_ids_groups_and_variables(&host);
@@ -47,10 +47,10 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     assert_eq!(stopped.finish().end, Ok(137));
 
     std::thread::scope(|scope| {
-        scope.spawn(|| host.execute(EngineRequest::TestBoot(fence(1), host.definition(1))));
+        scope.spawn(|| host.execute(EngineRequest::TestBoot(epoch_token(1), host.definition(1))));
         let is_refused = |problem: Problem| problem.detail.contains("only for a restore test");
         wait_until("a test boot refuses commands", || host.open(script(1, "true")).is_err_and(is_refused));
-        host.ok(EngineRequest::Wipe(fence(1)));
+        host.ok(EngineRequest::Wipe(epoch_token(1)));
     });
 }
 
@@ -193,7 +193,7 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     follower.read_until("the end");
     let kept = host.session(output(false), b"").text();
     assert!((1 << 20..2 << 20).contains(&kept.len()) && kept.ends_with("the end\r\n"), "{}", kept.len());
-    host.ok(EngineRequest::Wipe(fence(1)));
+    host.ok(EngineRequest::Wipe(epoch_token(1)));
     assert_eq!(follower.finish().end, Ok(0));
     host.refuses_session(output(false), Missing, "no volume");
 }
@@ -202,7 +202,7 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
 fn an_open_shell_does_not_keep_a_server_from_stopping() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     let terminal = Some(TerminalSize { columns: 80, rows: 24 });
     let shell = host.open(exec(Exec { terminal, ..Exec::default() })).unwrap();
@@ -215,7 +215,7 @@ fn an_open_shell_does_not_keep_a_server_from_stopping() {
 fn a_snapshot_hook_runs_after_every_before() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     let set_hook = |host: &Host, before: &str, after: &str| {
         let text =
@@ -223,7 +223,7 @@ fn a_snapshot_hook_runs_after_every_before() {
         let install = format!("mkdir -p /etc/palisade; cat >{HOOK}; chmod +x {HOOK}; : >/runs");
         host.session(script(1, &install), text.as_bytes()).text();
     };
-    let snapshot = |number| EngineRequest::Snapshot(fence(1), point(number));
+    let snapshot = |number| EngineRequest::Snapshot(epoch_token(1), point(number));
     let has_run_twice =
         |host: &Host| fs::read_to_string(host.inside(1, "runs")).unwrap() == "before\nafter\n";
 

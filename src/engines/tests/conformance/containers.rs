@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, mac, make, make_template, require_root, point, running, server, wait_until};
+use crate::host::{Host, epoch_token, mac, make, make_template, require_root, point, running, server, wait_until};
 
 const IDLE: &str = "while :; do sleep 1000 & wait $!; done";
 
@@ -14,7 +14,7 @@ const IDLE: &str = "while :; do sleep 1000 & wait $!; done";
 fn a_container_has_its_name_address_and_memory_and_no_root() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     assert_eq!(host.shell(1, "hostname; id -u; touch /root/new"), "pbx1\n0\n");
     assert_eq!(fs::metadata(host.inside(1, "root/new")).unwrap().uid(), 0x7000_0000);
@@ -35,7 +35,7 @@ fn a_container_has_its_name_address_and_memory_and_no_root() {
 fn a_process_can_finish_its_writes_within_the_grace_period() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     let service = "#!/bin/sh\ntrap 'echo begun >/root/calls; sleep 4; echo whole >>/root/calls; exit' TERM\n\
                    echo >/dev/ready; while :; do sleep 0.1; done";
@@ -83,14 +83,14 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         let nic = definition.nic.as_mut().unwrap();
         nic.address = format!("{address}/24").parse().unwrap();
         (nic.gateway, nic.bridge) = (gateway.parse().unwrap(), Some(format!("br{number}")));
-        host.ok(make_template(fence(number), "busybox"));
-        host.ok(EngineRequest::Start(fence(number), definition.clone()));
+        host.ok(make_template(epoch_token(number), "busybox"));
+        host.ok(EngineRequest::Start(epoch_token(number), definition.clone()));
         wait_until("it answers", || host.reaches(address));
         // Nothing is sent to it from here on, so only an announcement changes the entry.
         let is_known_as =
             |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
         let changed = Running { server: server(number), mac: Some(mac(77)), is_impaired: false };
-        assert_eq!(host.ok(EngineRequest::SetMac(fence(number), mac(77))), EngineResponse::Started(changed));
+        assert_eq!(host.ok(EngineRequest::SetMac(epoch_token(number), mac(77))), EngineResponse::Started(changed));
         wait_until("a live change is announced", || is_known_as(77));
         host.stop(number, 0);
         // The bridge forgets its neighbours when its last port goes.
@@ -98,7 +98,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         host.run(&format!("ip link add keep{number} master br{number} up type veth peer name end{number}"));
         host.run(&format!("ip link set end{number} up"));
         host.run(&format!("ip neighbour replace {address} dev br{number} lladdr {old} nud stale"));
-        host.ok(EngineRequest::Start(fence(number), definition));
+        host.ok(EngineRequest::Start(epoch_token(number), definition));
         wait_until("a start is announced", || is_known_as(number));
     }
     host.shell(1, &format!("ip link set eth0 address {}", mac(88)));
@@ -128,8 +128,8 @@ fn a_clone_finishes_while_the_disk_is_saturated() {
     host.make_script(1, &format!("[ $(hostname) = pbx1 ] || exec sleep 1000; {write}"), "");
     host.start(1);
     host.read(1, "busy");
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
+    host.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(1) }, None));
     host.start(2);
     assert_eq!(host.running(), [running(1), running(2)]);
 }
@@ -138,20 +138,20 @@ fn a_clone_finishes_while_the_disk_is_saturated() {
 fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let trial = |number| EngineRequest::TestBoot(fence(number), host.definition(number));
-    host.ok(make_template(fence(1), "registrar"));
-    host.ok(make_template(fence(2), "busybox"));
+    let trial = |number| EngineRequest::TestBoot(epoch_token(number), host.definition(number));
+    host.ok(make_template(epoch_token(1), "registrar"));
+    host.ok(make_template(epoch_token(2), "busybox"));
     host.make_script(3, "sleep 0.5; echo no licence", "");
-    host.ok(make_template(fence(4), "registrar"));
+    host.ok(make_template(epoch_token(4), "registrar"));
     let late = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
     fs::write(host.volume(4).join("rootfs/etc/services.d/registrar"), late).unwrap();
     for (number, mishap) in [(5, "ip route add 192.0.0.0/24 via 10.9.0.99"), (6, "ip route del default")] {
-        host.ok(make_template(fence(number), "registrar"));
+        host.ok(make_template(epoch_token(number), "registrar"));
         let script = format!("#!/bin/sh\n{mishap}\nexec /usr/bin/palisade registrar\n");
         fs::write(host.volume(number).join("rootfs/etc/services.d/registrar"), script).unwrap();
     }
     let patient = |number| {
-        EngineRequest::TestBoot(fence(number), RunConfig { expects_sip: true, ..host.definition(number) })
+        EngineRequest::TestBoot(epoch_token(number), RunConfig { expects_sip: true, ..host.definition(number) })
     };
     std::thread::scope(|scope| {
         let expected = scope.spawn(|| host.ok(patient(4)));
@@ -179,10 +179,10 @@ fn two_services_of_one_machine_keep_the_same_server_apart() {
     require_root!();
     let hosts = [Host::new(StoreKind::Btrfs), Host::new(StoreKind::Btrfs)];
     for host in &hosts {
-        host.ok(make_template(fence(1), "busybox"));
+        host.ok(make_template(epoch_token(1), "busybox"));
         host.start(1);
     }
-    hosts[0].ok(EngineRequest::Wipe(fence(1)));
+    hosts[0].ok(EngineRequest::Wipe(epoch_token(1)));
     assert_eq!((hosts[0].running(), hosts[1].running()), (vec![], vec![running(1)]));
     wait_until("the other one answers", || hosts[1].reaches("10.9.0.1"));
 }

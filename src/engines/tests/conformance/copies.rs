@@ -11,7 +11,7 @@ use log_format::event::StoreKind;
 use log_format::ids::RecoveryPointId;
 use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
 
-use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, output_of, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, epoch_token_in, make_template, require_root, output_of, point, server, wait_until};
 use crate::layout::Layer;
 use crate::session::script;
 
@@ -37,7 +37,7 @@ fn files_are_copied_on_zfs_too() {
 
 fn copy_in_both_directions(kind: StoreKind) {
     let mut host = Host::new(kind);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     assert_eq!(host.session(upload("/never-started", false), b"early").end, Ok(0));
     host.start(1);
     assert_eq!(run(&host, &format!("set -e; {FILES}; cat /never-started")), "early");
@@ -47,7 +47,7 @@ fn copy_in_both_directions(kind: StoreKind) {
         output_of(Command::new("chown").args(["-hR", &owner]).arg(host.inside(1, file)));
     }
     downloads_show_the_guests_own_files(&host);
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     uploads_merge_like_cp(&host);
     failed_uploads_change_nothing(&host);
     if kind == StoreKind::Btrfs {
@@ -61,7 +61,7 @@ fn copy_in_both_directions(kind: StoreKind) {
     assert_eq!(host.session(download("/srv/link", false), b"").text(), "three");
     an_upload_fails_once_a_move_has_stopped_its_server(&host);
     let late = host.open(upload("/late", false)).unwrap();
-    host.ok(EngineRequest::Wipe(fence_in(1, 2)));
+    host.ok(EngineRequest::Wipe(epoch_token_in(1, 2)));
     late.send(Frame::End);
     late.finish().assert_failed(Missing, "no volume");
     assert_eq!(host.download_from(1, "/srv/link", point(1)), b"one\n");
@@ -230,7 +230,7 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
 
 fn an_upload_fails_once_a_move_has_stopped_its_server(host: &Host) {
     let session = host.open(upload("/overtaken", false)).unwrap();
-    host.ok(EngineRequest::Stop(fence_in(1, 2), 0));
+    host.ok(EngineRequest::Stop(epoch_token_in(1, 2), 0));
     session.send(Frame::End);
     session.finish().assert_failed(EngineFailed, "was moved or rolled back");
     host.refuses_session(download("/overtaken", false), Missing, "no file or folder");

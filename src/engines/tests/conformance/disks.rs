@@ -10,7 +10,7 @@ use engine_protocol::{ExitCause, EngineRequest, EngineResponse, GuestSetup, Paus
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::preflight::check;
-use crate::host::{Host, fence, image, make, require_root, output_of, point, running, server, wait_until};
+use crate::host::{Host, epoch_token, image, make, require_root, output_of, point, running, server, wait_until};
 use crate::machines::disk_of;
 use crate::session::script;
 use crate::liveness::{causes, liveness_once};
@@ -62,7 +62,7 @@ fn host_with_small_pool() -> (Host, RunConfig) {
     host.ok(EngineRequest::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
     let contents = image(&disk(&host, &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])]));
     host.ok(EngineRequest::MakeVolume {
-        fence: fence(1),
+        epoch_token: epoch_token(1),
         pool: pool.clone(),
         contents,
         password: None,
@@ -88,10 +88,10 @@ fn leave(host: &Host, bytes: u64) {
 fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
     require_root!();
     let (host, definition) = host_with_small_pool();
-    host.ok(EngineRequest::Start(fence(1), definition));
+    host.ok(EngineRequest::Start(epoch_token(1), definition));
     let before = free_bytes(&host);
     for number in 1..=7 {
-        host.ok(EngineRequest::Snapshot(fence(1), point(number)));
+        host.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
         host.ok(EngineRequest::DropSnapshot { server: server(1), pool: SMALL.to_owned(), point: point(number) });
         let lost = before.saturating_sub(free_bytes(&host));
         assert!(lost < DATA_BYTES / 2, "{lost} bytes are lost after {number} backups");
@@ -102,12 +102,12 @@ fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
 fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
     require_root!();
     let (host, definition) = host_with_small_pool();
-    host.ok(EngineRequest::Start(fence(1), definition.clone()));
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     let restore = check(&host, |needs| needs.definition = definition);
     leave(&host, 5 * DATA_BYTES / 2);
     host.refuses(
-        EngineRequest::Snapshot(fence(1), point(2)),
+        EngineRequest::Snapshot(epoch_token(1), point(2)),
         ProblemCode::NoSpace,
         "a snapshot of this disk",
     );
@@ -121,7 +121,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     require_root!();
     let (host, definition) = host_with_small_pool();
     let (start, size) =
-        (EngineRequest::Start(fence(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
+        (EngineRequest::Start(epoch_token(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
     let before = size();
     leave(&host, 1 << 20);
     host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
@@ -139,7 +139,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
 fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
-    host.ok(make(fence(1), image(&disk(&host, &[(0, REBOOTER)])), None));
+    host.ok(make(epoch_token(1), image(&disk(&host, &[(0, REBOOTER)])), None));
     host.start(1);
     let looping = liveness_once(&host, 1, |machine| machine.ending_count > 0);
     assert_eq!(causes(&looping)[0], ExitCause::Reboot);
@@ -152,7 +152,7 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     let ended = liveness_once(&host, 1, |machine| causes(machine).last() == Some(&ExitCause::Unknown));
     assert!(ended.run_millis.is_none() && found.ending_count < ended.ending_count, "{found:?} {ended:?}");
 
-    host.ok(make(fence(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
+    host.ok(make(epoch_token(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
     host.start(2);
     assert_eq!(causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)), [ExitCause::Exit(0)]);
 }
@@ -161,7 +161,7 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
 fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
     require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
-    host.ok(make(fence(1), image(&disk(&host, &[(0, ECHO)])), None));
+    host.ok(make(epoch_token(1), image(&disk(&host, &[(0, ECHO)])), None));
     let console = || SessionRequest::Exec(server(1), Exec::default());
     host.refuses_session(console(), ProblemCode::Invalid, "start it first");
     host.start(1);
@@ -186,7 +186,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
     }
     host.stop(1, 0);
 
-    host.ok(make(fence(2), image(&disk(&host, &[(0, REBOOTER)])), None));
+    host.ok(make(epoch_token(2), image(&disk(&host, &[(0, REBOOTER)])), None));
     host.start(2);
     host.open(SessionRequest::Output { server: server(2), follows: true }).unwrap().read_until("!\n");
 }
@@ -201,19 +201,19 @@ fn a_disk_for_uefi_alone_is_refused() {
     let with_gpt = |more: &[(usize, &'static [u8])]| [&gpt[..], more].concat();
     for chunks in [with_gpt(&[]), with_gpt(&[windows]), vec![(450, &b"\xef"[..])]] {
         host.refuses(
-            make(fence(1), image(&disk(&host, &chunks)), None),
+            make(epoch_token(1), image(&disk(&host, &chunks)), None),
             ProblemCode::Invalid,
             "only with UEFI",
         );
     }
     let bootable = [with_gpt(&[(0, WRITER)]), with_gpt(&[windows, active]), gpt[..2].to_vec(), Vec::new()];
     for (number, chunks) in (1..).zip(bootable) {
-        host.ok(make(fence(number), image(&disk(&host, &chunks)), None));
+        host.ok(make(epoch_token(number), image(&disk(&host, &chunks)), None));
     }
     // A kernel needs no boot loader.
     fs::rename(disk(&host, &gpt), host.scratch.0.join("disk.qcow2")).unwrap();
     output_of(
         Command::new("sh").args(["-c", "umask 022; touch vmlinuz initrd"]).current_dir(&host.scratch.0),
     );
-    host.ok(make(fence(9), image(&host.scratch.0), None));
+    host.ok(make(epoch_token(9), image(&host.scratch.0), None));
 }

@@ -10,7 +10,7 @@ use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, Filtered, Mac, StoreKind, ServerOption,
 };
 
-use crate::host::{Host, fence, mac, make_template, require_root, output_of, wait_until};
+use crate::host::{Host, epoch_token, mac, make_template, require_root, output_of, wait_until};
 use crate::ports::{filtered, in_mode, reconfigure};
 
 /// Sends frames from one processor, so that they stay in order.
@@ -195,8 +195,8 @@ fn names(frames: &[(&'static str, Frame)]) -> Vec<&'static str> {
 fn a_port_passes_only_the_frames_that_its_guest_may_send() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
-    host.ok(EngineRequest::Start(fence(1), in_mode(&host, 1, AddressFilter::On)));
+    host.ok(make_template(epoch_token(1), "busybox"));
+    host.ok(EngineRequest::Start(epoch_token(1), in_mode(&host, 1, AddressFilter::On)));
     watch_the_bridge(&host);
     wait_until("both families work", || host.reaches(OWN4) && host.reaches(OWN6));
     assert_eq!(arrivals(&host, &honest()), [names(&honest()), Vec::new()]);

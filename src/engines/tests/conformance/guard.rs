@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, OutsideAddress};
 use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, StoreKind};
 
-use crate::host::{Host, PROGRAM, fence, mac, make_template, require_root, output_of, server, wait_until};
+use crate::host::{Host, PROGRAM, epoch_token, mac, make_template, require_root, output_of, server, wait_until};
 use crate::ports::{in_guest, in_mode};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -47,8 +47,8 @@ impl Lab {
         for address in definition.nic.iter_mut().chain(&mut definition.more_addresses) {
             *address = NicConfig { has_nat: true, ..address.clone() };
         }
-        host.ok(make_template(fence(1), "busybox"));
-        host.ok(EngineRequest::Start(fence(1), definition));
+        host.ok(make_template(epoch_token(1), "busybox"));
+        host.ok(EngineRequest::Start(epoch_token(1), definition));
         Self { host, outside }
     }
 

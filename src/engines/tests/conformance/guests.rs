@@ -14,7 +14,7 @@ use serde_json::json;
 use tar::EntryType;
 
 use crate::cloud_images::shell;
-use crate::host::{Host, POOL, fence, image, make_template, require_root, output_of, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, image, make_template, require_root, output_of, point, server, wait_until};
 use crate::image_files::{add_image, image_id};
 use crate::layout::{Layer, Layout};
 
@@ -25,7 +25,7 @@ const IDENTITY: [&str; 4] =
 
 fn make_with(number: u8, contents: Contents, setup: GuestSetup) -> EngineRequest {
     let password = matches!(contents, Contents::Image(_)).then(|| Password("a new pass phrase".to_owned()));
-    EngineRequest::MakeVolume { fence: fence(number), pool: POOL.to_owned(), contents, password, setup }
+    EngineRequest::MakeVolume { epoch_token: epoch_token(number), pool: POOL.to_owned(), contents, password, setup }
 }
 
 fn configured(host: &Host, number: u8, name_server: &str, zone: &str) -> RunConfig {
@@ -88,7 +88,7 @@ fn bad_values_are_refused(host: &Host) {
         (configured(host, 1, "0.0.0.0", "UTC"), "is not a name server's address"),
         (machine, "time zone of a virtual machine"),
     ] {
-        host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Invalid, words);
+        host.refuses(EngineRequest::Start(epoch_token(1), definition), ProblemCode::Invalid, words);
     }
 }
 
@@ -111,7 +111,7 @@ fn a_new_server_replaces_what_its_image_brought(host: &Host) {
         image(&layout),
         GuestSetup { ssh_keys: vec![KEY.into()], environment, ..GuestSetup::default() },
     ));
-    host.ok(EngineRequest::Start(fence(1), configured(host, 1, "10.9.0.53", "Europe/Berlin")));
+    host.ok(EngineRequest::Start(epoch_token(1), configured(host, 1, "10.9.0.53", "Europe/Berlin")));
 
     assert_eq!(host.read(1, "seen"), "new  |kept|\"quoted\"|\n");
     let modes = host.shell(1, "stat -c '%a %u' /root/.ssh /root/.ssh/* /etc/ssh/*_key /etc/hosts /dev/shm");
@@ -144,7 +144,7 @@ fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
     };
     host.shell(1, "echo '192.0.2.8 trunk' >>/etc/hosts");
     definition.nic.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
-    host.ok(EngineRequest::Reconfigure(fence(1), definition.clone()));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), definition.clone()));
     let hosts = file(host, 1, "etc/hosts");
     assert!(
         hosts.contains("192.0.2.8 trunk\n")
@@ -154,14 +154,14 @@ fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
     assert!(file(host, 1, "etc/resolv.conf").ends_with(".\nnameserver 10.9.0.54\n"));
     assert!(has_zone(host, 1, "Asia/Tokyo"));
     let before = inodes();
-    host.ok(EngineRequest::Reconfigure(fence(1), definition));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), definition));
     assert_eq!(inodes(), before, "nothing is written while nothing changes");
 
     let resolved = "busybox ln -sf /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf";
     host.shell(1, &format!("echo mine >/etc/hostname; echo mine >/etc/localtime; {resolved}"));
     host.stop(1, 0);
     let renamed = RunConfig { name: "renamed".into(), nic: None, ..configured(host, 1, "10.9.0.55", "UTC") };
-    host.ok(EngineRequest::Start(fence(1), renamed));
+    host.ok(EngineRequest::Start(epoch_token(1), renamed));
     assert_eq!(host.shell(1, "cat /etc/hostname /etc/localtime /etc/timezone"), "mine\nmine\nAsia/Tokyo\n");
     assert!(host.shell(1, "readlink /etc/resolv.conf").contains("stub"));
     assert!(
@@ -176,7 +176,7 @@ fn a_running_server_follows_its_settings_until_a_change_by_hand(host: &Host) {
 
 fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
     host.shell(1, "echo '127.0.1.1 mine' >>/etc/hosts");
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     let snapshot = Contents::Point { of: server(1), point: point(1) };
     host.ok(make_with(2, snapshot.clone(), GuestSetup { is_clone: true, ..GuestSetup::default() }));
     host.ok(make_with(3, snapshot, GuestSetup::default()));
@@ -213,7 +213,7 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
     shell(&original, PUT_KEYS);
     let given = ["etc/palisade/tls/key.pem", "etc/asterisk/tls/key.pem.before", IDENTITY[1]];
     let before = given.map(|path| file(host, 1, path));
-    host.ok(EngineRequest::Snapshot(fence(1), point(2)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(2)));
     let snapshot = || Contents::Point { of: server(1), point: point(2) };
     host.ok(make_with(11, snapshot(), GuestSetup { is_clone: true, ..GuestSetup::default() }));
     host.ok(make_with(12, snapshot(), GuestSetup { has_new_owner: true, ..GuestSetup::default() }));
@@ -329,7 +329,7 @@ fn a_container_sees_its_own_memory_through_lxcfs_and_starts_without_it() {
     });
     // Only a new service sees the new mount.
     host.start_engine_service(&[]);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let sees_own_memory = || {
         host.start(1);
         let total = host

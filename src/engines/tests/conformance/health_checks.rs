@@ -9,7 +9,7 @@ use engine_protocol::HealthCheckResult::{Answered, Nearby, Silent, Unknown, With
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, NicConfig, HealthCheck, HealthCheckResult};
 use log_format::event::{AddressFilter, InboundPorts, StoreKind, ServerOption};
 
-use crate::host::{Host, fence, mac, make_template, require_root, server, wait_until};
+use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 use crate::liveness::{set_frozen, liveness_once};
 
@@ -71,12 +71,12 @@ fn answer_one_connection(listener: &TcpListener, answer: &[u8]) {
 fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "registrar"));
+    host.ok(make_template(epoch_token(1), "registrar"));
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.options.push(ServerOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
     let (v4, v6) = (definition.nic.clone().unwrap(), definition.more_addresses[0].clone());
     assert_eq!(check_health(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
-    host.ok(EngineRequest::Start(fence(1), definition));
+    host.ok(EngineRequest::Start(epoch_token(1), definition));
     count_on_bridge(&host);
     wait_until("the registrar answers", || check_health(&host, &[(1, sip(&v4, 5_060))]) == [Answered]);
     let neighbour_search = || check_health(&host, &[(1, HealthProbe::Gateway(v6.clone()))]) == [Answered];
@@ -174,7 +174,7 @@ fn a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(host: &Host, ni
 }
 
 fn a_new_mac_address_is_followed(host: &Host, nic: &NicConfig) {
-    host.ok(EngineRequest::SetMac(fence(1), mac(7)));
+    host.ok(EngineRequest::SetMac(epoch_token(1), mac(7)));
     let changed = NicConfig { mac: mac(7), ..nic.clone() };
     wait_until("it answers at its new MAC address", || check_health(host, &[(1, sip(&changed, 5_060))]) == [Answered]);
 }
@@ -183,10 +183,10 @@ fn a_new_mac_address_is_followed(host: &Host, nic: &NicConfig) {
 fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "registrar"));
+    host.ok(make_template(epoch_token(1), "registrar"));
     let definition = in_mode(&host, 1, AddressFilter::On);
     let health_checks = Vec::from_iter(definition.addresses().map(|nic| (1, sip(nic, 5_060))));
-    host.ok(EngineRequest::Start(fence(1), definition));
+    host.ok(EngineRequest::Start(epoch_token(1), definition));
     wait_until("the registrar answers", || check_health(&host, &health_checks[..1]) == [Answered]);
     let routes =
         || in_network(&host, "ip route show default") + &in_network(&host, "ip -6 route show default");
@@ -207,7 +207,7 @@ fn a_command_answers_by_its_exit_code_and_is_killed_when_it_is_late() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     for number in 1..=3 {
-        host.ok(make_template(fence(number), "busybox"));
+        host.ok(make_template(epoch_token(number), "busybox"));
         host.start(number);
     }
     let command = |number, line: &str| (number, HealthProbe::Command(line.to_owned()));

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Fence, GuestSetup, NicConfig, Password, RunConfig, Running,
+    Contents, EngineRequest, EngineResponse, EpochToken, GuestSetup, NicConfig, Password, RunConfig, Running,
     Usage,
 };
 use engines::Client;
@@ -203,7 +203,7 @@ impl Host {
     #[track_caller]
     pub(crate) fn start(&self, number: u8) -> Running {
         let EngineResponse::Started(running) =
-            self.ok(EngineRequest::Start(fence(number), self.definition(number)))
+            self.ok(EngineRequest::Start(epoch_token(number), self.definition(number)))
         else {
             panic!("another answer");
         };
@@ -212,7 +212,7 @@ impl Host {
 
     #[track_caller]
     pub(crate) fn stop(&self, number: u8, grace_seconds: u32) -> Option<Stop> {
-        let EngineResponse::Stopped(stop) = self.ok(EngineRequest::Stop(fence(number), grace_seconds)) else {
+        let EngineResponse::Stopped(stop) = self.ok(EngineRequest::Stop(epoch_token(number), grace_seconds)) else {
             panic!("another answer");
         };
         stop
@@ -339,7 +339,7 @@ impl Drop for Host {
         self.signal_service(Signal::CONT);
         for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
             let server = ServerId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
-            let _ = self.execute(EngineRequest::Wipe(Fence { server, epoch: Epoch::new(u64::MAX) }));
+            let _ = self.execute(EngineRequest::Wipe(EpochToken { server, epoch: Epoch::new(u64::MAX) }));
         }
         self.kill_service();
         let _ = self.namespace_holder.kill();
@@ -359,22 +359,22 @@ pub(crate) fn mac(number: u8) -> Mac {
     Mac([2, 0, 0, 0, 9, number])
 }
 
-pub(crate) fn fence(number: u8) -> Fence {
-    fence_in(number, 1)
+pub(crate) fn epoch_token(number: u8) -> EpochToken {
+    epoch_token_in(number, 1)
 }
 
-pub(crate) fn fence_in(number: u8, epoch: u64) -> Fence {
-    Fence { server: server(number), epoch: Epoch::new(epoch) }
+pub(crate) fn epoch_token_in(number: u8, epoch: u64) -> EpochToken {
+    EpochToken { server: server(number), epoch: Epoch::new(epoch) }
 }
 
 pub(crate) fn running(number: u8) -> Running {
     Running { server: server(number), mac: Some(mac(number)), is_impaired: false }
 }
 
-pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> EngineRequest {
+pub(crate) fn make(epoch_token: EpochToken, contents: Contents, password: Option<&str>) -> EngineRequest {
     let password = password.map(|text| Password(text.to_owned()));
     EngineRequest::MakeVolume {
-        fence,
+        epoch_token,
         pool: POOL.to_owned(),
         contents,
         password,
@@ -382,12 +382,12 @@ pub(crate) fn make(fence: Fence, contents: Contents, password: Option<&str>) -> 
     }
 }
 
-pub(crate) fn make_template(fence: Fence, name: &str) -> EngineRequest {
-    make(fence, Contents::Template(name.to_owned()), None)
+pub(crate) fn make_template(epoch_token: EpochToken, name: &str) -> EngineRequest {
+    make(epoch_token, Contents::Template(name.to_owned()), None)
 }
 
 pub(crate) fn make_image(number: u8, path: &Path) -> EngineRequest {
-    make(fence(number), image(path), Some("a new pass phrase"))
+    make(epoch_token(number), image(path), Some("a new pass phrase"))
 }
 
 pub(crate) fn image(path: &Path) -> Contents {

@@ -5,7 +5,7 @@ use std::process::Command;
 use engine_protocol::{Contents, EngineRequest, GuestSetup};
 use log_format::ids::ImageId;
 
-use crate::host::{Host, POOL, fence, output_of};
+use crate::host::{Host, POOL, epoch_token, output_of};
 
 const SSH_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB test";
 /// Makes the folder `root`: a root file system that is too small to be started.
@@ -48,7 +48,7 @@ impl Host {
 
 pub(crate) fn make_with_key(number: u8, contents: Contents) -> EngineRequest {
     let setup = GuestSetup { ssh_keys: vec![SSH_KEY.to_owned()], ..GuestSetup::default() };
-    EngineRequest::MakeVolume { fence: fence(number), pool: POOL.to_owned(), contents, password: None, setup }
+    EngineRequest::MakeVolume { epoch_token: epoch_token(number), pool: POOL.to_owned(), contents, password: None, setup }
 }
 
 pub(crate) fn image_id(number: u8) -> ImageId {

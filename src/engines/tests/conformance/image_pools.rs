@@ -4,7 +4,7 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, make, require_root, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, make, require_root, point, server, wait_until};
 use crate::image_files::{SMALL_ROOT, add_image, image_id, make_with_key};
 
 const IMAGE: u8 = 200;
@@ -46,7 +46,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     assert_eq!(btrfs.ok(add_image(IMAGE, btrfs.path("root"))), EngineResponse::Bytes(bytes));
     assert_eq!(btrfs.ok(add_image(IMAGE, btrfs.path("gone"))), EngineResponse::Bytes(bytes));
     assert_eq!(btrfs.in_pool("drafts volumes points").len(), 1);
-    let without_credentials = make(fence(1), Contents::Added(image_id(IMAGE)), None);
+    let without_credentials = make(epoch_token(1), Contents::Added(image_id(IMAGE)), None);
     btrfs.refuses(without_credentials, ProblemCode::Invalid, "needs a root password or an SSH key");
     btrfs.ok(make_added(1));
     btrfs.refuses(add_image(1, btrfs.path("root")), ProblemCode::Invalid, "has a volume with the id");
@@ -76,9 +76,9 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
         host.refuses(make_added(4), ProblemCode::Missing, "does not have the image");
         assert_eq!(host.in_volume(1, FACTS), facts);
     }
-    zfs.ok(EngineRequest::Snapshot(fence(1), point(9)));
-    zfs.ok(EngineRequest::Wipe(fence(1)));
-    zfs.ok(make(fence(2), Contents::Point { of: server(1), point: point(9) }, None));
+    zfs.ok(EngineRequest::Snapshot(epoch_token(1), point(9)));
+    zfs.ok(EngineRequest::Wipe(epoch_token(1)));
+    zfs.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(9) }, None));
     assert_eq!(zfs.in_volume(2, FACTS), facts);
     zfs.ok(EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(9) });
     let datasets = zfs.run("zfs list -H -o name");
@@ -164,9 +164,9 @@ fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_fre
         request
     };
     host.ok(make_of_size(1, before / 2));
-    host.ok(EngineRequest::Wipe(fence(1)));
+    host.ok(EngineRequest::Wipe(epoch_token(1)));
     host.ok(make_of_size(2, before / 2));
-    host.ok(EngineRequest::Wipe(fence(2)));
+    host.ok(EngineRequest::Wipe(epoch_token(2)));
     host.refuses(make_of_size(3, before), ProblemCode::NoSpace, "does not fit into the pool");
     assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
     assert!(free() > before / 4 * 3, "{} of {before}", free());

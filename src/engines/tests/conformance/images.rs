@@ -10,7 +10,7 @@ use serde_json::json;
 use tar::EntryType;
 
 use crate::host::{
-    Host, block_on, fence, image, make, make_image, make_template, require_root, output_of, point, server,
+    Host, block_on, epoch_token, image, make, make_image, make_template, require_root, output_of, point, server,
 };
 use crate::layout::{Layer, Layout, blob_path};
 
@@ -29,7 +29,7 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
     let shadow = format!("daemon:*:1::::::\nroot:{}:1:2:3:4:::\n", hash("changeme", "salt"));
     let users = Layer::default().file("etc/passwd", "root::0:0::/root:/bin/sh\n").file("etc/shadow", shadow);
     let contents = image(&sleeper().and(users.plain()).write(&host.scratch.0));
-    let with = |password| make(fence(1), contents.clone(), password);
+    let with = |password| make(epoch_token(1), contents.clone(), password);
     host.refuses(with(None), ProblemCode::Invalid, "needs a root password");
     host.refuses(with(Some("changeme")), ProblemCode::Invalid, "the image's own");
     host.refuses(with(Some("")), ProblemCode::Invalid, "1 to 256 bytes");
@@ -72,8 +72,8 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
     block_on(host.client.execute_with_progress(make_image(1, &path), |progress| reports.push(progress)))
         .unwrap();
     assert_eq!(reports.last().map(|last| Some(last.done_bytes) == last.total_bytes), Some(true));
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
+    host.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(1) }, None));
     host.start(2);
     assert_eq!(host.read(2, "srv/seen"), "a \"b\" # c 70:71 /srv\n");
     assert_eq!(
@@ -151,21 +151,21 @@ fn a_bad_image_is_refused_with_the_reason() {
     host.refuses(make_image(1, &path), ProblemCode::Invalid, "may not read");
     host.refuses(make_image(1, &host.scratch.0), ProblemCode::Invalid, "index.json");
     host.refuses(make_image(1, "images/pbx".as_ref()), ProblemCode::Invalid, "needs a full path");
-    host.refuses(make_template(fence(1), "../x"), ProblemCode::Invalid, "busybox, registrar, debian");
+    host.refuses(make_template(epoch_token(1), "../x"), ProblemCode::Invalid, "busybox, registrar, debian");
     host.refuses(EngineRequest::Inspect(server(1)), ProblemCode::Missing, "has no volume");
 
     host.ok(make_image(1, &with("Cmd", json!(["/absent"])).write(&host.scratch.0)));
-    host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::EngineFailed, "/absent");
+    host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::EngineFailed, "/absent");
 }
 
 #[test]
 fn a_volume_from_another_host_is_checked_before_it_runs() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let volume = host.volume(1);
     let refuses =
-        |words| host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Invalid, words);
+        |words| host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::Invalid, words);
     let (launch, rootfs) = (volume.join("launch.json"), volume.join("rootfs"));
     let good = fs::read_to_string(&launch).unwrap();
     fs::write(&launch, good.replace("[]", r#"["A=1\nlxc.idmap ="]"#)).unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::{Admitted, EngineRequest, EngineResponse, Inbound, Isolation, PortVisits, RunConfig};
 use log_format::event::{AddressFilter, InboundPorts, PortRange, PortRule, Protocol, StoreKind, ServerOption};
 
-use crate::host::{Host, fence, require_root, output_of, server, wait_until};
+use crate::host::{Host, epoch_token, require_root, output_of, server, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
 use crate::liveness::liveness;
 
@@ -159,7 +159,7 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(SERVER, REBOOTS, "KILL");
     assert_eq!(visits(&host), None);
-    host.ok(EngineRequest::Start(fence(SERVER), in_mode(&host, SERVER, AddressFilter::On)));
+    host.ok(EngineRequest::Start(epoch_token(SERVER), in_mode(&host, SERVER, AddressFilter::On)));
     for number in [OFFICE, PHONE, STRANGER] {
         host.run(&format!("ip address add 10.9.0.{number}/24 dev br9"));
         host.run(&format!("ip address add fd09::{number}/64 dev br9 nodad"));

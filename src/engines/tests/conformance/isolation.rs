@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, Isolation, Reach, RunConfig};
 use log_format::event::{AddressFilter, Filtered, StoreKind};
 
-use crate::host::{Host, fence, make_template, require_root, server, wait_until};
+use crate::host::{Host, epoch_token, make_template, require_root, server, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -89,8 +89,8 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     // The next service knows the isolation without being told.
     host.start_engine_service(&[]);
     for number in [1, 2] {
-        host.ok(make_template(fence(number), "busybox"));
-        host.ok(EngineRequest::Start(fence(number), definition(&host, number, AddressFilter::On)));
+        host.ok(make_template(epoch_token(number), "busybox"));
+        host.ok(EngineRequest::Start(epoch_token(number), definition(&host, number, AddressFilter::On)));
     }
     the_ports_of_the_host_are_closed(&host);
     a_closed_network_is_only_answered(&host);

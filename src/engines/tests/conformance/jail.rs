@@ -8,7 +8,7 @@ use std::process::Command;
 use engine_protocol::{EngineRequest, RunConfig};
 use log_format::event::{CpuModel, StoreKind, ServerOption};
 
-use crate::host::{Host, fence, image, make, require_root, output_of, point, running};
+use crate::host::{Host, epoch_token, image, make, require_root, output_of, point, running};
 use crate::machines::{disk_of, empty_disk};
 use crate::small_machine::monitor;
 
@@ -74,7 +74,7 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
 
     host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     host.start(1);
     assert_eq!(host.process(1, "qemu.pid"), qemu);
 
@@ -90,14 +90,14 @@ fn a_new_machine_gets_no_nested_virtualization() {
     require_root!();
     let host = with_machines([1]);
     let options = vec![ServerOption::CpuModel(CpuModel::Host)];
-    host.ok(EngineRequest::Start(fence(1), RunConfig { options, ..host.definition(1) }));
+    host.ok(EngineRequest::Start(epoch_token(1), RunConfig { options, ..host.definition(1) }));
     assert!(hides_nesting(&host, 1));
 }
 
 fn with_machines<const N: usize>(numbers: [u8; N]) -> Host {
     let host = Host::new(StoreKind::Qcow2);
     let disk = empty_disk(&host.scratch.0, "disk.qcow2", &[]);
-    numbers.into_iter().for_each(|number| drop(host.ok(make(fence(number), image(&disk), None))));
+    numbers.into_iter().for_each(|number| drop(host.ok(make(epoch_token(number), image(&disk), None))));
     host
 }
 

@@ -16,7 +16,7 @@ use log_format::ids::{Epoch, HostId};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::host::{Host, fence, mac, require_root, output_of, running, server, wait_until};
+use crate::host::{Host, epoch_token, mac, require_root, output_of, running, server, wait_until};
 use crate::ports::{in_guest, in_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
@@ -129,7 +129,7 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     let mut host = host_with(&[1, 2]);
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.options.push(ServerOption::Bandwidth(100));
-    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     host.start(2);
     assert_eq!(classifiers(&host), 0);
     let init = host.init(1);
@@ -144,7 +144,7 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     host.signal_service(Signal::CONT);
     assert_eq!(host.running(), [running(1), running(2)]);
     assert_eq!(host.shell(1, "cat /sys/class/net/eth0/carrier"), "1\n");
-    host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Fenced, "lease");
+    host.refuses(EngineRequest::Start(epoch_token(1), definition), ProblemCode::Fenced, "lease");
 
     let rules = format!(
         "table bridge seen {{ chain one {{
@@ -258,7 +258,7 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
     host.run(&format!("tc filter add dev {} egress prio 1 protocol ip u32 match u32 0 0", port(&host)));
     renew(&host, HOUR, &[1, 2]);
     assert!(!host.reaches(ADDRESS) && host.running()[0].is_impaired);
-    let start = |number| EngineRequest::Start(fence(number), host.definition(number));
+    let start = |number| EngineRequest::Start(epoch_token(number), host.definition(number));
     host.refuses(start(1), ProblemCode::EngineFailed, "the deadline of its lease");
     assert!(!host.reaches(ADDRESS));
     host.run(&format!("tc filter delete dev {} egress prio 1", port(&host)));
@@ -324,13 +324,13 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
         host.refuses(EngineRequest::LeaseFrom(earlier.clone()), ProblemCode::Fenced, "a later request");
         host.start_engine_service(&[]);
         for start in [EngineRequest::Start, EngineRequest::TestBoot] {
-            host.refuses(start(fence(2), host.definition(2)), ProblemCode::Fenced, "shuts down");
+            host.refuses(start(epoch_token(2), host.definition(2)), ProblemCode::Fenced, "shuts down");
         }
     }
 
     set_system_state(&host, "running");
     host.start_engine_service(&[]);
-    host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Fenced, "lease");
+    host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::Fenced, "lease");
     host.start(2);
     assert_eq!(host.read(2, "last"), "stopped\n");
 }
@@ -415,7 +415,7 @@ fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     require_root!();
     let mut host = host_with(&[1, 2]);
     let entry =
-        |(number, exclusivity)| Startable { fence: fence(number), definition: host.definition(number), exclusivity };
+        |(number, exclusivity)| Startable { epoch_token: epoch_token(number), definition: host.definition(number), exclusivity };
     let changed = [(1, Exclusivity::Sole), (2, Exclusivity::Replicated)].map(entry).to_vec();
     host.ok(EngineRequest::Alone(AloneRequest::Prepare {
         changed,

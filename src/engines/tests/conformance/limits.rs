@@ -10,7 +10,7 @@ use engine_protocol::{EngineRequest, RunConfig};
 use log_format::event::{StoreKind, Swap, ServerOption};
 use serde_json::Value;
 
-use crate::host::{Host, fence, image, make, make_template, require_root, point, running, server, wait_until};
+use crate::host::{Host, epoch_token, image, make, make_template, require_root, point, running, server, wait_until};
 use crate::machines::empty_disk;
 use crate::session::script;
 
@@ -73,7 +73,7 @@ fn reboot_from_inside(host: &Host) {
 fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_lift_them() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     let counts_swap = !cgroup_files(&host, "memory.swap.max memory.memsw.limit_in_bytes").is_empty();
     let usual =
@@ -81,7 +81,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     let own =
         Seen { processes: "40".into(), memory_mib: 128, swap_mib: counts_swap.then_some(8), throttles: 2 };
     assert_eq!(seen(&host), usual);
-    host.ok(EngineRequest::Reconfigure(fence(1), limited(&host, 128)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), limited(&host, 128)));
     assert_eq!(seen(&host), own);
 
     let said = String::from_utf8(host.session(script(1, LIFT), b"").data).unwrap();
@@ -96,11 +96,11 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
 
     reboot_from_inside(&host);
     wait_until("the changed limits are back", || seen(&host) == own);
-    host.ok(EngineRequest::Reconfigure(fence(1), host.definition(1)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), host.definition(1)));
     assert_eq!(seen(&host), usual);
 
     host.stop(1, 0);
-    host.ok(EngineRequest::Start(fence(1), limited(&host, 128)));
+    host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 128)));
     host.kill_service();
     reboot_from_inside(&host);
     assert_eq!(seen(&host), own, "the limits of the start need no service");
@@ -113,7 +113,7 @@ fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
     let perl = "cp /usr/bin/perl bin/perl; umask 022; chmod a+rx bin/perl
         cp --parents --dereference $(ldd /usr/bin/perl | grep -o '/[^ ]*') .";
     for number in [1, 2] {
-        host.ok(make_template(fence(number), "busybox"));
+        host.ok(make_template(epoch_token(number), "busybox"));
         host.in_volume(number, perl);
         host.start(number);
     }
@@ -138,14 +138,14 @@ fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
 fn memory_below_the_use_waits_for_the_next_start() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     assert_eq!(host.session(script(1, "dd if=/dev/zero of=/dev/shm/held bs=1M count=32"), b"").end, Ok(0));
-    host.ok(EngineRequest::Reconfigure(fence(1), limited(&host, 24)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), limited(&host, 24)));
     let now = seen(&host);
     assert_eq!((now.memory_mib, now.processes.as_str(), host.running()), (64, "40", vec![running(1)]));
     host.stop(1, 0);
-    host.ok(EngineRequest::Start(fence(1), limited(&host, 24)));
+    host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 24)));
     assert_eq!(seen(&host).memory_mib, 24);
 }
 
@@ -163,13 +163,13 @@ fn throttles(host: &Host) -> [u64; 2] {
 fn a_machine_is_throttled_from_its_start_and_while_it_runs() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
-    host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
+    host.ok(make(epoch_token(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
     let at = |megabytes| RunConfig { options: vec![ServerOption::Io(megabytes)], ..host.definition(1) };
-    host.ok(EngineRequest::Start(fence(1), at(5)));
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Start(epoch_token(1), at(5)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     assert_eq!(throttles(&host), [5_000_000; 2]);
-    host.ok(EngineRequest::Reconfigure(fence(1), at(7)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), at(7)));
     assert_eq!(throttles(&host), [7_000_000; 2]);
-    host.ok(EngineRequest::Reconfigure(fence(1), host.definition(1)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), host.definition(1)));
     assert_eq!(throttles(&host), [0; 2]);
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::{ExitCause, EngineRequest, EngineResponse, PauseReason, PoolFault, ServerLiveness, Liveness};
 use log_format::event::{PoolSite, StoreKind};
 
-use crate::host::{Host, POOL, fence, make_template, require_root, output_of, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, make_template, require_root, output_of, point, server, wait_until};
 use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 
 /// Runs the line that is written to /next, once.
@@ -90,10 +90,10 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.stop(1, 60);
     assert_eq!(liveness(&host, 1), None);
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
-    let _may_fail = host.execute(EngineRequest::Start(fence(2), host.definition(2)));
+    let _may_fail = host.execute(EngineRequest::Start(epoch_token(2), host.definition(2)));
     let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
     assert_eq!((causes(&ended), ended.last_output), (vec![ExitCause::Exit(7)], vec!["no licence".into()]));
-    host.ok(EngineRequest::Wipe(fence(2)));
+    host.ok(EngineRequest::Wipe(epoch_token(2)));
     host.start_engine_service(&[]);
     assert_eq!(all_liveness(&host).servers, []);
 }
@@ -152,9 +152,9 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
     let host = Host::new(StoreKind::Btrfs);
     let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name: "spare".to_owned(), kind: StoreKind::Btrfs, site });
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     assert_eq!(liveness(&host, 1).unwrap().pause, None);
 
     set_frozen(&host, 1, true);

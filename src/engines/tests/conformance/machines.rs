@@ -13,7 +13,7 @@ use log_format::event::{
 
 use crate::preflight::check;
 use crate::host::{
-    Host, WORKSPACE, fence, image, mac, make, make_template, require_root, not_run, output_of, point, running,
+    Host, WORKSPACE, epoch_token, image, mac, make, make_template, require_root, not_run, output_of, point, running,
     server, wait_until,
 };
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
@@ -85,7 +85,7 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
         Command::new("sh").args(["-c", PACK]).arg(kernel).args([INIT, ANSWER]).current_dir(&host.scratch.0),
     );
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
-    host.ok(make(fence(1), image(&host.scratch.0), None));
+    host.ok(make(epoch_token(1), image(&host.scratch.0), None));
     assert_eq!(host.start(1), running(1));
     let in_guest = |script: &str| in_machine(&host, script);
     wait_until("the guest has the address", || {
@@ -103,14 +103,14 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     it_is_asked_for_sip_by_a_host_without_an_address(&host, &in_guest);
     it_is_unplugged_at_the_end_of_its_lease(&mut host);
 
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    host.refuses(EngineRequest::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
+    host.refuses(EngineRequest::SetMac(epoch_token(1), mac(7)), ProblemCode::Invalid, "at its next start");
     in_machine(&host, &format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
     wait_until("the guest's change shows", || {
         host.running() == [Running { server: server(1), mac: Some(mac(88)), is_impaired: false }]
     });
     assert!(host.stop(1, 120).unwrap().is_graceful);
-    host.ok(make(fence(2), Contents::Point { of: server(1), point: point(1) }, None));
+    host.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(1) }, None));
     assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
 }
 
@@ -208,18 +208,18 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     let host = Host::new(StoreKind::Qcow2);
     let folder = &host.scratch.0;
     let refuses =
-        |path: &Path, words| host.refuses(make(fence(1), image(path), None), ProblemCode::Invalid, words);
+        |path: &Path, words| host.refuses(make(epoch_token(1), image(path), None), ProblemCode::Invalid, words);
     let plain = empty_disk(folder, "plain", &[]);
     let backed = empty_disk(folder, "backed", &["-b", "plain", "-F", "qcow2"]);
     refuses(&backed, "has a backing file");
     refuses(&empty_disk(folder, "split", &["-o", "data_file=data"]), "has an external data file");
     refuses(&folder.join("data"), "has no known format");
     refuses(folder, "vmlinuz");
-    host.refuses(make_template(fence(1), "busybox"), ProblemCode::Invalid, "no virtual machine");
+    host.refuses(make_template(epoch_token(1), "busybox"), ProblemCode::Invalid, "no virtual machine");
 
-    host.ok(make(fence(1), image(&plain), None));
+    host.ok(make(epoch_token(1), image(&plain), None));
     let EngineResponse::Capabilities(capabilities) = host.ok(EngineRequest::Capabilities) else { panic!("another answer") };
-    let start = EngineRequest::Start(fence(1), RunConfig { may_emulate: false, ..host.definition(1) });
+    let start = EngineRequest::Start(epoch_token(1), RunConfig { may_emulate: false, ..host.definition(1) });
     let check = check(&host, |needs| (needs.definition.may_emulate, needs.point) = (false, None));
     if capabilities.virtualization == Virtualization::Active {
         host.ok(check);
@@ -232,7 +232,7 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     // As a snapshot from another host could have it.
     fs::copy(backed, disk_of(&host, 1)).unwrap();
     host.refuses(
-        EngineRequest::Start(fence(1), host.definition(1)),
+        EngineRequest::Start(epoch_token(1), host.definition(1)),
         ProblemCode::Invalid,
         "has a backing file",
     );

@@ -13,7 +13,7 @@ use engine_protocol::{
 };
 use log_format::event::{ProblemCode, StoreKind, ServerOption};
 
-use crate::host::{Host, POOL, fence, fence_in, image, make, require_root, output_of, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, epoch_token_in, image, make, require_root, output_of, server, wait_until};
 use crate::machines::disk_of;
 use crate::session::Session;
 use crate::small_machine::{count, has_counted, is_running, make_counter};
@@ -52,9 +52,9 @@ fn counts_on(host: &Host) -> u64 {
 impl Pair {
     fn new() -> Self {
         let hosts = [(); 2].map(|()| Host::new(StoreKind::Qcow2));
-        hosts[0].ok(make(fence(1), image(&make_counter(&hosts[0].scratch.0)[0]), None));
+        hosts[0].ok(make(epoch_token(1), image(&make_counter(&hosts[0].scratch.0)[0]), None));
         hosts[0].ok(EngineRequest::Start(
-            fence(1),
+            epoch_token(1),
             RunConfig { memory_bytes: 32 << 20, ..hosts[0].definition(1) },
         ));
         Self { boot: counts_on(&hosts[0]), hosts, epoch: 2 }
@@ -69,10 +69,10 @@ impl Pair {
     /// Carries the frames of a move. `strike` is called before the first frame that begins with
     /// `step` is handed on, and returns whether the connection goes on.
     fn relay(&self, step: &[u8], strike: impl FnOnce() -> bool + Send) {
-        let (fence, definition) = (fence_in(1, self.epoch), self.hosts[1].definition(1).into());
-        let source = self.hosts[0].open(SessionRequest::Migration(MigrationSession::Send(fence))).unwrap();
+        let (epoch_token, definition) = (epoch_token_in(1, self.epoch), self.hosts[1].definition(1).into());
+        let source = self.hosts[0].open(SessionRequest::Migration(MigrationSession::Send(epoch_token))).unwrap();
         let target = self.hosts[1]
-            .open(SessionRequest::Migration(MigrationSession::Receive(fence, definition)))
+            .open(SessionRequest::Migration(MigrationSession::Receive(epoch_token, definition)))
             .unwrap();
         let strike = Mutex::new(Some(strike));
         let forward = |from: &Session, to: &Session| {
@@ -98,17 +98,17 @@ impl Pair {
         let runs = |pair: &Self| pair.hosts.each_ref().map(|host| is_running(&host.folder(1)));
         assert_ne!(runs(self), [true, true]);
         let answer = self.hosts[1]
-            .ok(EngineRequest::Migration(MigrationRequest::Conclude(fence_in(1, self.epoch + 1))));
+            .ok(EngineRequest::Migration(MigrationRequest::Conclude(epoch_token_in(1, self.epoch + 1))));
         let has_arrived = answer != EngineResponse::Arrived(None);
         if has_arrived {
-            let late = EngineRequest::Start(fence_in(1, self.epoch), self.hosts[0].definition(1));
+            let late = EngineRequest::Start(epoch_token_in(1, self.epoch), self.hosts[0].definition(1));
             self.hosts[0].refuses(late, ProblemCode::EngineFailed, "stays paused");
             self.hosts.reverse();
         }
         assert!(!runs(self)[1]);
-        self.hosts[1].ok(EngineRequest::Wipe(fence_in(1, self.epoch + 1)));
+        self.hosts[1].ok(EngineRequest::Wipe(epoch_token_in(1, self.epoch + 1)));
         self.epoch += 2;
-        self.hosts[0].ok(EngineRequest::Start(fence_in(1, self.epoch), self.hosts[0].definition(1)));
+        self.hosts[0].ok(EngineRequest::Start(epoch_token_in(1, self.epoch), self.hosts[0].definition(1)));
         assert_eq!(counts_on(&self.hosts[0]), self.boot, "the machine has booted again");
         assert_eq!(count(&self.hosts[1].folder(1)), None);
         self.epoch += 1;

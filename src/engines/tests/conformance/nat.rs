@@ -6,7 +6,7 @@ use std::process::Stdio;
 use engine_protocol::{EngineRequest, NicConfig, RunConfig};
 use log_format::event::StoreKind;
 
-use crate::host::{Host, PROGRAM, fence, make_template, require_root, output_of, wait_until};
+use crate::host::{Host, PROGRAM, epoch_token, make_template, require_root, output_of, wait_until};
 
 /// Whether the container reaches the outside by IPv4 and by IPv6. The outside has no route back.
 const PINGS: &str = "for to in 192.0.2.2 2001:db8::2; do ping -c 1 -W 1 $to >/dev/null && echo $to; done; :";
@@ -37,16 +37,16 @@ fn a_network_with_nat_reaches_the_outside_until_nat_is_turned_off() {
     host.run("nft add table netdev palisade");
     let rules = |host: &Host| host.run("nft list ruleset").matches("masquerade").count();
 
-    host.ok(make_template(fence(1), "busybox"));
-    host.ok(EngineRequest::Start(fence(1), with_nat(&host, true)));
+    host.ok(make_template(epoch_token(1), "busybox"));
+    host.ok(EngineRequest::Start(epoch_token(1), with_nat(&host, true)));
     wait_until("the outside answers", || host.shell(1, PINGS) == "192.0.2.2\n2001:db8::2\n");
     let settings = "/proc/sys/net/ipv6/conf";
     assert_eq!(host.run(&format!("cat {settings}/uplink/accept_ra {settings}/br9/accept_ra")), "2\n1\n");
-    host.ok(EngineRequest::Reconfigure(fence(1), with_nat(&host, false)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), with_nat(&host, false)));
     assert_eq!(host.shell(1, PINGS), "");
     assert!(!host.run("nft list tables").contains("palisade_nat"));
 
-    host.ok(EngineRequest::Reconfigure(fence(1), with_nat(&host, true)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), with_nat(&host, true)));
     host.run("nft flush ruleset");
     // A new service makes the periodic check at once.
     host.start_engine_service(&[]);
@@ -54,10 +54,10 @@ fn a_network_with_nat_reaches_the_outside_until_nat_is_turned_off() {
 
     // With a port that is not a server's, the bridge is the administrator's.
     host.run("ip link set uplink master br9");
-    host.ok(EngineRequest::Start(fence(1), with_nat(&host, true)));
+    host.ok(EngineRequest::Start(epoch_token(1), with_nat(&host, true)));
     assert_eq!(rules(&host), 0);
     host.run("ip link set uplink nomaster");
-    host.ok(EngineRequest::Start(fence(1), with_nat(&host, true)));
+    host.ok(EngineRequest::Start(epoch_token(1), with_nat(&host, true)));
     assert_eq!(rules(&host), 2);
 
     let mut stop = host.command(PROGRAM);

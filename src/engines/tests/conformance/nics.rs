@@ -5,7 +5,7 @@ use std::fs;
 use engine_protocol::{HealthProbe, EngineRequest, NicConfig, HealthCheckResult, RunConfig};
 use log_format::event::{Cpus, ProblemCode, StoreKind, ServerOption};
 
-use crate::host::{Host, fence, image, mac, make, make_template, require_root, running, wait_until};
+use crate::host::{Host, epoch_token, image, mac, make, make_template, require_root, running, wait_until};
 use crate::machines::empty_disk;
 use crate::health_checks::check_health;
 
@@ -47,12 +47,12 @@ fn quota(host: &Host) -> Option<u32> {
 fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let change =
-        |addresses: &[(u8, &str)], cpus| EngineRequest::Reconfigure(fence(1), with(&host, addresses, cpus));
+        |addresses: &[(u8, &str)], cpus| EngineRequest::Reconfigure(epoch_token(1), with(&host, addresses, cpus));
     host.refuses(change(&[], None), ProblemCode::Missing, "does not run");
     let first = [(0, "10.9.0.1"), (0, "10.9.0.2"), (0, "fd09::1"), (1, "10.8.0.1")];
-    host.ok(EngineRequest::Start(fence(1), with(&host, &first, Some(150))));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &first, Some(150))));
     assert_eq!(
         seen(&host),
         "eth0 10.9.0.1/24, eth0 10.9.0.2/24, eth0 fd09::1/64, eth1 10.8.0.1/24, 10.9.0.254, fd09::fe"
@@ -62,7 +62,7 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
 
     host.run("ip link delete br8");
     assert!(host.running()[0].is_impaired, "the second card is watched too");
-    host.ok(EngineRequest::Start(fence(1), with(&host, &first, Some(150))));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &first, Some(150))));
     wait_until("it is plugged in again", || host.reaches("10.8.0.1"));
 
     host.shell(1, "ip address add 10.9.0.77/24 dev eth0");
@@ -82,7 +82,7 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
     wait_until("the reboot is noticed", || {
         host.running().iter().any(|found| found.is_impaired) && host.reaches("10.9.0.1")
     });
-    host.ok(EngineRequest::Start(fence(1), with(&host, &second, Some(50))));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &second, Some(50))));
     assert_eq!(
         (seen(&host).as_str(), quota(&host), host.running()),
         (changed, Some(50_000), vec![running(1)])
@@ -102,8 +102,8 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
 fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
-    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "fd09::1")], None)));
+    host.ok(make_template(epoch_token(1), "busybox"));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &[(0, "fd09::1")], None)));
     wait_until("the server answers", || host.reaches("fd09::1"));
     host.run("ip address add fd09::1/128 dev br9 nodad");
     host.shell(1, "ip address del fd09::1/64 dev eth0; ip address add fd09::1/64 dev eth0");
@@ -117,14 +117,14 @@ fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
 fn a_nic_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let prepare = "mkdir -p etc/palisade etc/network/if-down.d etc/network/if-post-down.d etc/network/if-up.d var/run
         echo 'ens18 10.9.0.1' >etc/palisade/interfaces; echo 'iface ens18 inet manual' >etc/network/interfaces";
     host.in_volume(1, prepare);
-    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1")], None)));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &[(0, "10.9.0.1")], None)));
     assert_eq!((seen(&host).as_str(), host.running()), ("ens18 10.9.0.1/24, 10.9.0.254", vec![running(1)]));
 
-    host.ok(EngineRequest::Reconfigure(fence(1), with(&host, &[(0, "10.9.0.2"), (1, "10.8.0.1")], None)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), with(&host, &[(0, "10.9.0.2"), (1, "10.8.0.1")], None)));
     let restart = "ip address flush dev ens18; ip link set dev ens18 down; SHELL=/bin/sh ifup -f ens18
         ip -o -4 address show dev ens18 | awk '{print $4}'; ip route | awk '/^default/ {print $3}'";
     assert_eq!(host.shell(1, restart), "10.9.0.2/24\n10.9.0.254\n");
@@ -135,15 +135,15 @@ fn a_nic_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
 fn an_address_that_the_guest_refuses_costs_it_no_nic() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     let first_nic =
         host.shell(1, "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; ip -o link show eth0");
     for _attempt in 0..2 {
         let config = with(&host, &[(0, "10.9.0.1"), (0, "10.9.0.2"), (1, "fd08::1")], None);
-        host.refuses(EngineRequest::Reconfigure(fence(1), config), ProblemCode::EngineFailed, "fd08::1/64");
+        host.refuses(EngineRequest::Reconfigure(epoch_token(1), config), ProblemCode::EngineFailed, "fd08::1/64");
     }
-    host.ok(EngineRequest::Reconfigure(fence(1), host.definition(1)));
+    host.ok(EngineRequest::Reconfigure(epoch_token(1), host.definition(1)));
     assert_eq!(seen(&host), "eth0 10.9.0.1/24, 10.9.0.254");
     assert_eq!(
         (host.shell(1, "ip -o link | grep eth[0-9]@"), host.running()),
@@ -155,15 +155,15 @@ fn an_address_that_the_guest_refuses_costs_it_no_nic() {
 fn a_machine_gets_its_nics_and_processors_at_its_start() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
-    host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
-    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], Some(200))));
+    host.ok(make(epoch_token(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], Some(200))));
     let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(1, "qemu.pid"))).unwrap();
     assert!(line.contains("-smp\x002\0") && line.contains(&mac(2).to_string()), "{line}");
     assert_eq!(host.running(), [running(1)], "the first card's address is reported");
     let has_port = |bridge| !host.run(&format!("ip -oneline link show master {bridge}")).is_empty();
     host.run("ip link set br8 down");
     assert!(host.running()[0].is_impaired);
-    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], None)));
+    host.ok(EngineRequest::Start(epoch_token(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], None)));
     assert_eq!((["br9", "br8"].map(has_port), host.running()), ([true; 2], vec![running(1)]));
     its_gateway_is_asked_for_in_its_name(&host);
     host.stop(1, 0);

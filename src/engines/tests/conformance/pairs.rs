@@ -7,7 +7,7 @@ use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, POOL, fence, fence_in, image, make, require_root, output_of, point, running, server, wait_until,
+    Host, POOL, epoch_token, epoch_token_in, image, make, require_root, output_of, point, running, server, wait_until,
 };
 use crate::machines;
 
@@ -56,15 +56,15 @@ fn containers(kind: StoreKind) -> Pair {
 }
 
 fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
-    host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Missing, "has no volume");
+    host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::Missing, "has no volume");
     // Every request can be repeated.
     for _ in 0..2 {
-        host.ok(make(fence(1), contents.clone(), None));
+        host.ok(make(epoch_token(1), contents.clone(), None));
         assert_eq!(host.start(1), running(1));
     }
     mark(&host, 1, "a");
     for _ in 0..2 {
-        host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+        host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
         mark(&host, 1, "b");
     }
     wait_until("the volume is counted", || host.usage(1).referenced_bytes.is_some_and(|bytes| bytes > 0));
@@ -76,18 +76,18 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
     let first = Contents::Point { of: server(1), point: point(1) };
-    host.ok(make(fence(2), first.clone(), None));
+    host.ok(make(epoch_token(2), first.clone(), None));
     host.start(2);
     assert_eq!(host.running(), [running(1), running(2)]);
     assert_eq!((read_mark(&host, 1), read_mark(&host, 2)), ("b".into(), "a".into()));
     assert!(host.stop(2, 0).is_some_and(|stop| !stop.is_graceful));
     assert_eq!(host.stop(2, 60), None);
-    host.ok(EngineRequest::Snapshot(fence(2), point(2)));
+    host.ok(EngineRequest::Snapshot(epoch_token(2), point(2)));
 
     // A takeover: the old volume must go first, and the snapshot outlives it.
-    host.refuses(make(fence_in(1, 2), first.clone(), None), ProblemCode::Invalid, "earlier epoch");
+    host.refuses(make(epoch_token_in(1, 2), first.clone(), None), ProblemCode::Invalid, "earlier epoch");
     for _ in 0..2 {
-        host.ok(EngineRequest::Wipe(fence_in(1, 2)));
+        host.ok(EngineRequest::Wipe(epoch_token_in(1, 2)));
     }
     assert_eq!(host.running(), []);
     // A slow pool first gets an answer without fresh figures.
@@ -96,11 +96,11 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
             problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")
         })
     });
-    host.ok(make(fence_in(1, 3), first.clone(), None));
+    host.ok(make(epoch_token_in(1, 3), first.clone(), None));
     host.ok(EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(1) });
-    host.refuses(make(fence(3), first, None), ProblemCode::Missing, "");
-    host.ok(EngineRequest::Start(fence_in(1, 3), host.definition(1)));
+    host.refuses(make(epoch_token(3), first, None), ProblemCode::Missing, "");
+    host.ok(EngineRequest::Start(epoch_token_in(1, 3), host.definition(1)));
     assert_eq!(read_mark(&host, 1), "a");
-    host.ok(EngineRequest::Wipe(fence_in(1, 3)));
+    host.ok(EngineRequest::Wipe(epoch_token_in(1, 3)));
     wait_until("no card is left", || host.run("ip -oneline link show master br9").is_empty());
 }

@@ -8,7 +8,7 @@ use engine_protocol::{EngineRequest, EngineResponse, Isolation, NicConfig, RunCo
 use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, ServerOption};
 
 use crate::preflight::check;
-use crate::host::{Host, fence, mac, make_template, require_root, output_of, running, server, wait_until};
+use crate::host::{Host, epoch_token, mac, make_template, require_root, output_of, running, server, wait_until};
 
 /// Claims a foreign address at once, notes that it has booted, and reboots at `SIGTERM`.
 const FORGER: &str = "busybox ip address add 10.9.0.99/24 dev eth0
@@ -26,7 +26,7 @@ pub(crate) fn in_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig
 
 #[track_caller]
 pub(crate) fn reconfigure(host: &Host, number: u8, definition: RunConfig) {
-    host.ok(EngineRequest::Reconfigure(fence(number), definition));
+    host.ok(EngineRequest::Reconfigure(epoch_token(number), definition));
 }
 
 /// Sets an isolation, and returns what the filter of a server has met.
@@ -86,7 +86,7 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
     host.make_script(1, FORGER, "KILL");
     count_claims(&host);
     let mut definition = in_mode(&host, 1, AddressFilter::On);
-    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     has_dropped_the_claim(&host);
 
     host.kill_service();
@@ -102,13 +102,13 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
     assert!(!host.reaches(FOREIGN));
 
     // The filter follows a new MAC address, which a reboot takes away for a moment.
-    host.ok(EngineRequest::SetMac(fence(1), mac(7)));
+    host.ok(EngineRequest::SetMac(epoch_token(1), mac(7)));
     definition.nic.iter_mut().chain(&mut definition.more_addresses).for_each(|own| own.mac = mac(7));
     wait_until("the new MAC address works", || host.reaches("10.9.0.1") && host.reaches("fd09::1"));
     assert_eq!(filtered(&host, 1), [Filtered::Address(FOREIGN.parse().unwrap())]);
     reboot(&host);
     assert_eq!(host.running(), [Running { is_impaired: true, ..running(1) }]);
-    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     assert_eq!(host.running(), [Running { mac: Some(mac(7)), ..running(1) }]);
     wait_until("it works again", || host.reaches("10.9.0.1"));
 
@@ -139,11 +139,11 @@ fn a_new_nic_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut defi
 fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.beside_service("mount --bind /dev/null $(PATH=$PATH:/usr/sbin command -v nft)");
     let on = in_mode(&host, 1, AddressFilter::On);
     let needs_filter = check(&host, |needs| (needs.definition, needs.point) = (on.clone(), None));
-    for request in [EngineRequest::Start(fence(1), on.clone()), needs_filter] {
+    for request in [EngineRequest::Start(epoch_token(1), on.clone()), needs_filter] {
         host.refuses(request, ProblemCode::Missing, "apt-get install nftables");
     }
     assert_eq!((host.start(1), filters(&host)), (running(1), 0));
@@ -161,7 +161,7 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
 fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let limited = |mbps| {
         let mut definition = in_mode(&host, 1, AddressFilter::On);
         definition.options.push(ServerOption::Bandwidth(mbps));
@@ -177,7 +177,7 @@ fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
             .count()
     };
     let queues = || host.run("ip -oneline link show type ifb").matches("palisade").count();
-    host.ok(EngineRequest::Start(fence(1), limited(50)));
+    host.ok(EngineRequest::Start(epoch_token(1), limited(50)));
     assert_eq!(buckets("50Mbit"), 2);
     reconfigure(&host, 1, limited(1));
     assert_eq!(buckets("1Mbit"), 2);
@@ -229,7 +229,7 @@ fn a_vlan_is_refused_on_a_bridge_that_would_not_keep_it_apart() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.run("ip link add br9 up type bridge");
-    let start = |vlan| EngineRequest::Start(fence(1), in_vlan(&host, 1, Some(vlan)));
+    let start = |vlan| EngineRequest::Start(epoch_token(1), in_vlan(&host, 1, Some(vlan)));
     let needs_vlan =
         check(&host, |needs| (needs.definition, needs.point) = (in_vlan(&host, 1, Some(20)), None));
     for request in [start(20), needs_vlan] {
@@ -245,8 +245,8 @@ fn a_port_is_an_untagged_member_of_its_vlan_alone() {
     let host = Host::new(StoreKind::Btrfs);
     host.run("ip link add br9 up type bridge vlan_filtering 1 vlan_default_pvid 7");
     for (number, vlan) in [(1, Some(20)), (2, Some(20)), (3, None)] {
-        host.ok(make_template(fence(number), "busybox"));
-        host.ok(EngineRequest::Start(fence(number), in_vlan(&host, number, vlan)));
+        host.ok(make_template(epoch_token(number), "busybox"));
+        host.ok(EngineRequest::Start(epoch_token(number), in_vlan(&host, number, vlan)));
     }
     let reaches = |to: u8| host.shell(1, &format!("ping -c 1 -W 1 10.9.0.{to} >/dev/null; echo $?")) == "0\n";
     let port = || {
@@ -269,7 +269,7 @@ fn a_port_is_an_untagged_member_of_its_vlan_alone() {
     is_only_in(20, 2, 3);
 
     host.run(&format!("ip link set {} nomaster", port()));
-    host.ok(EngineRequest::Start(fence(1), in_vlan(&host, 1, Some(20))));
+    host.ok(EngineRequest::Start(epoch_token(1), in_vlan(&host, 1, Some(20))));
     is_only_in(20, 2, 3);
     reconfigure(&host, 1, in_vlan(&host, 1, None));
     is_only_in(7, 3, 2);

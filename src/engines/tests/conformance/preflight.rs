@@ -5,7 +5,7 @@ use std::fs;
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, TargetRequirements};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, epoch_token_in, make_template, require_root, point, server, wait_until};
 
 fn points(number: u8) -> EngineRequest {
     EngineRequest::Points { server: server(number), pool: POOL.to_owned() }
@@ -25,8 +25,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         let host = Host::new(kind);
         let measure =
             |number| EngineRequest::Measure { server: server(1), pool: POOL.to_owned(), point: point(number) };
-        host.ok(make_template(fence(1), "busybox"));
-        host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+        host.ok(make_template(epoch_token(1), "busybox"));
+        host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
         assert_eq!(host.ok(points(1)), EngineResponse::Points(vec![point(1)]));
         assert_eq!(host.ok(points(2)), EngineResponse::Points(Vec::new()));
         assert!(matches!(host.ok(measure(1)), EngineResponse::Bytes(500_000..20_000_000)));
@@ -46,8 +46,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         } else {
             host.beside_service("umount pools/main/mount");
         }
-        host.refuses(EngineRequest::Snapshot(fence(1), point(9)), ProblemCode::EngineFailed, "'main'");
-        for request in [points(1), check(&host, |needs| needs.point = None), EngineRequest::Wipe(fence(1))] {
+        host.refuses(EngineRequest::Snapshot(epoch_token(1), point(9)), ProblemCode::EngineFailed, "'main'");
+        for request in [points(1), check(&host, |needs| needs.point = None), EngineRequest::Wipe(epoch_token(1))] {
             host.refuses(request, ProblemCode::Missing, "'main'");
         }
     }
@@ -57,8 +57,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
 fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
-    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(make_template(epoch_token(1), "busybox"));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     let lacks =
         |words, edit: &dyn Fn(&mut TargetRequirements)| host.refuses(check(&host, edit), ProblemCode::Missing, words);
     lacks("has no pool", &|needs| needs.definition.pool = "other".to_owned());
@@ -85,8 +85,8 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
         let question = HealthProbe::Sip { nic: host.definition(number).nic, port: 5060 };
         crate::health_checks::check_health(&host, &[(number, question)])[0].is_only_nearby()
     };
-    host.ok(make_template(fence(1), "registrar"));
-    host.ok(make_template(fence(2), "busybox"));
+    host.ok(make_template(epoch_token(1), "registrar"));
+    host.ok(make_template(epoch_token(2), "busybox"));
     assert!(!answers(1));
     host.start(1);
     host.start(2);
@@ -101,13 +101,13 @@ fn a_wipe_leaves_a_volume_that_this_service_has_neither_made_nor_started() {
     let host = Host::new(StoreKind::Btrfs);
     let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name: "moved".to_owned(), kind: StoreKind::Btrfs, site });
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     // Root deletes a fence that a wrong epoch has raised.
     fs::remove_file(host.client.directory().join(format!("fences/{}.json", server(1)))).unwrap();
     host.start(1);
     host.beside_service(&format!("btrfs subvolume create pools/moved/mount/palisade/volumes/{}", server(1)));
     for epoch in [1, 2] {
-        host.ok(EngineRequest::Wipe(fence_in(1, epoch)));
+        host.ok(EngineRequest::Wipe(epoch_token_in(1, epoch)));
         let left = host.beside_service("echo pools/*/mount/palisade/volumes/*");
         assert_eq!(left, format!("pools/moved/mount/palisade/volumes/{}\n", server(1)));
     }

@@ -14,7 +14,7 @@ use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 
 use crate::host::{
-    Host, POOL, fence, fence_in, image, make, make_template, require_root, output_of, point, server, wait_until,
+    Host, POOL, epoch_token, epoch_token_in, image, make, make_template, require_root, output_of, point, server, wait_until,
 };
 use crate::machines;
 
@@ -90,14 +90,14 @@ fn tidied(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
 /// Takes a snapshot of server 1, and returns the request that stores it as this backup.
 fn upload(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
     let (snapshot, manifest) = (point(100 + backup), manifest(host, backup));
-    host.ok(EngineRequest::Snapshot(fence(1), snapshot));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), snapshot));
     let request = RepositoryRequest::Upload { pool: POOL.to_owned(), snapshot, manifest, limit_mbps: None };
     EngineRequest::Repository(to.clone(), request)
 }
 
 fn restore(from: &RepositoryAccess, backup: u8, server: u8) -> EngineRequest {
     let request = RepositoryRequest::Restore {
-        fence: fence(server),
+        epoch_token: epoch_token(server),
         pool: POOL.to_owned(),
         point: point(backup),
         has_new_owner: false,
@@ -122,7 +122,7 @@ fn by_hand(host: &Host, script: &str) -> String {
 
 fn with_container(kind: StoreKind) -> Host {
     let host = Host::new(kind);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     host.shell(1, FILL);
     host
@@ -176,7 +176,7 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
         };
         let replace = |backup| {
             ask(RepositoryRequest::Replace {
-                fence: fence_in(1, 2),
+                epoch_token: epoch_token_in(1, 2),
                 pool: POOL.to_owned(),
                 point: point(backup),
             })
@@ -187,18 +187,18 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
         host.shell(1, "echo two >/srv/twin");
         host.refuses(find(9), ProblemCode::Missing, "has no backup");
         host.ok(find(1));
-        host.ok(EngineRequest::Stop(fence_in(1, 2), 0));
-        host.ok(EngineRequest::Snapshot(fence_in(1, 2), point(50)));
+        host.ok(EngineRequest::Stop(epoch_token_in(1, 2), 0));
+        host.ok(EngineRequest::Snapshot(epoch_token_in(1, 2), point(50)));
         host.refuses(replace(9), ProblemCode::Missing, "has no backup");
         assert_eq!(contents(), "two\n");
         host.ok(replace(1));
         host.ok(replace(1));
-        host.ok(EngineRequest::Start(fence_in(1, 3), host.definition(1)));
+        host.ok(EngineRequest::Start(epoch_token_in(1, 3), host.definition(1)));
         assert_eq!(host.shell(1, "cat /srv/twin"), "one\n");
-        host.ok(EngineRequest::Snapshot(fence_in(1, 3), point(51)));
-        host.ok(EngineRequest::Stop(fence_in(1, 4), 0));
+        host.ok(EngineRequest::Snapshot(epoch_token_in(1, 3), point(51)));
+        host.ok(EngineRequest::Stop(epoch_token_in(1, 4), 0));
         host.ok(EngineRequest::ReplaceVolume {
-            fence: fence_in(1, 4),
+            epoch_token: epoch_token_in(1, 4),
             pool: POOL.to_owned(),
             point: point(50),
         });
@@ -260,7 +260,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
     };
     let refusal = host.execute(tidy(&with("not this one"), &[], true)).unwrap_err().detail;
     assert!(refusal.contains("refuses the keys") && !refusal.contains("this"), "{refusal}");
-    host.ok(make(fence(1), image(&machines::empty_disk(&host.scratch.0, "disk", &[])), None));
+    host.ok(make(epoch_token(1), image(&machines::empty_disk(&host.scratch.0, "disk", &[])), None));
     let disk = |number| host.volume(number).join("disk.qcow2");
     output_of(Command::new("qemu-io").args(["-c", "write -P 7 1M 1M"]).arg(disk(1)));
     host.ok(tidy(&with("p@ss/word"), &[], true));

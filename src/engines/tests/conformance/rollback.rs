@@ -8,14 +8,14 @@ use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::{HostId, TaskId};
 
 use crate::host::{
-    Host, POOL, block_on, fence, fence_in, image, make_template, require_root, output_of, point, server,
+    Host, POOL, block_on, epoch_token, epoch_token_in, image, make_template, require_root, output_of, point, server,
 };
 use crate::machines;
 
 const BACKUPS: &str = "backups";
 
 fn replace(epoch: u64, number: u8) -> EngineRequest {
-    EngineRequest::ReplaceVolume { fence: fence_in(1, epoch), pool: POOL.to_owned(), point: point(number) }
+    EngineRequest::ReplaceVolume { epoch_token: epoch_token_in(1, epoch), pool: POOL.to_owned(), point: point(number) }
 }
 
 fn drop_snapshot(host: &Host, number: u8) {
@@ -29,7 +29,7 @@ fn copy(host: &Host, epoch: u64, number: u8, to_pool: &str, is_return: bool) -> 
 pub(crate) fn transfer(epoch: u64, number: u8, to_pool: &str, is_return: bool) -> TransferRequest {
     TransferRequest {
         task: TaskId::new([1; 16]),
-        fence: fence_in(1, epoch),
+        epoch_token: epoch_token_in(1, epoch),
         point: point(number),
         from_pool: if to_pool == POOL { BACKUPS } else { POOL }.to_owned(),
         to_host: HostId::default(),
@@ -43,7 +43,7 @@ pub(crate) fn transfer(epoch: u64, number: u8, to_pool: &str, is_return: bool) -
 /// Adds a file to the folder /root of server 1, and takes the snapshot with the file's number.
 fn change_and_snapshot(host: &Host, epoch: u64, number: u8) {
     fs::write(host.volume(1).join(format!("rootfs/root/{number}")), number.to_string()).unwrap();
-    host.ok(EngineRequest::Snapshot(fence_in(1, epoch), point(number)));
+    host.ok(EngineRequest::Snapshot(epoch_token_in(1, epoch), point(number)));
 }
 
 /// The contents of all files in the folder /root of server 1.
@@ -57,10 +57,10 @@ fn a_backup_returns_and_replaces_the_volume_on_btrfs() {
     let host = Host::new(StoreKind::Btrfs);
     roll_back_to_a_backup(&host, StoreKind::Btrfs);
 
-    host.ok(EngineRequest::Start(fence_in(1, 6), host.definition(1)));
+    host.ok(EngineRequest::Start(epoch_token_in(1, 6), host.definition(1)));
     host.ok(replace(6, 4));
     host.refuses(replace(7, 4), ProblemCode::Invalid, "stop it first");
-    host.ok(EngineRequest::Stop(fence_in(1, 7), 0));
+    host.ok(EngineRequest::Stop(epoch_token_in(1, 7), 0));
     host.refuses(replace(6, 4), ProblemCode::Fenced, "epoch 6 < 7");
     // A service that was killed after the wipe has left no volume.
     output_of(
@@ -88,20 +88,20 @@ fn a_backup_returns_and_replaces_the_volume_on_zfs() {
         host.ok(replace(epoch, 4));
         assert_eq!(contents(&host), "14");
     }
-    host.ok(EngineRequest::Start(fence_in(1, 8), host.definition(1)));
+    host.ok(EngineRequest::Start(epoch_token_in(1, 8), host.definition(1)));
 }
 
 /// Ends in epoch 6, with the snapshots 3, 4 and 5 in the pool of the volume.
 fn roll_back_to_a_backup(host: &Host, kind: StoreKind) {
     host.ok(EngineRequest::MakePool { name: BACKUPS.to_owned(), kind, site: PoolSite::Loop(1 << 30) });
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     for number in 1..=3 {
         change_and_snapshot(host, 1, number);
         copy(host, 1, number, BACKUPS, false).unwrap();
         drop_snapshot(host, number - 1);
     }
     fs::remove_file(host.volume(1).join("launch.json")).unwrap();
-    host.ok(EngineRequest::Snapshot(fence(1), point(9)));
+    host.ok(EngineRequest::Snapshot(epoch_token(1), point(9)));
     host.refuses(replace(2, 1), ProblemCode::Missing, "has no recovery point");
     host.refuses(replace(2, 9), ProblemCode::Invalid, "holds no usable server");
     assert_eq!(contents(host), "123");
@@ -139,7 +139,7 @@ fn a_machine_goes_back_to_a_snapshot_and_takes_no_setup_from_outside() {
     let host = Host::new(StoreKind::Qcow2);
     let contents = image(&machines::empty_disk(&host.scratch.0, "disk.qcow2", &[]));
     let with = |setup| EngineRequest::MakeVolume {
-        fence: fence(1),
+        epoch_token: epoch_token(1),
         pool: POOL.to_owned(),
         contents: contents.clone(),
         password: None,
@@ -158,7 +158,7 @@ fn a_machine_goes_back_to_a_snapshot_and_takes_no_setup_from_outside() {
     };
     for number in [1, 2] {
         on_disk("write", number);
-        host.ok(EngineRequest::Snapshot(fence(1), point(number)));
+        host.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
     }
     for (epoch, number) in [(2, 1), (3, 2)] {
         host.ok(replace(epoch, number));

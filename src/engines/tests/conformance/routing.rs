@@ -12,7 +12,7 @@ use engine_protocol::{
 use log_format::event::{Forward, PortRange, ProblemCode, Protocol, StoreKind};
 use log_format::ids::HostId;
 
-use crate::host::{Host, PROGRAM, fence, make_template, require_root, output_of, server, wait_until};
+use crate::host::{Host, PROGRAM, epoch_token, make_template, require_root, output_of, server, wait_until};
 use crate::leases::{HOUR, renew};
 use crate::ports::in_guest;
 
@@ -99,8 +99,8 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     let forwarding = |host| Routing { forwarded: vec![server.clone()], ..spanning(host) };
     for (host, number, id) in [(&one, 1, ONE), (&two, 2, TWO)] {
         let nic = host.definition(number).nic.map(|nic| NicConfig { has_nat: true, ..nic });
-        host.ok(make_template(fence(number), "busybox"));
-        host.ok(EngineRequest::Start(fence(number), RunConfig { nic, ..host.definition(number) }));
+        host.ok(make_template(epoch_token(number), "busybox"));
+        host.ok(EngineRequest::Start(epoch_token(number), RunConfig { nic, ..host.definition(number) }));
         route(host, &spanning(id));
         wait_until("the card has its MTU", || host.shell(number, "ip link show eth0").contains("mtu 1450"));
     }
@@ -181,9 +181,9 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
         gateway: [169, 254, 1, 1].into(),
         ..nic
     });
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     renew(&host, HOUR, &[1]);
-    host.ok(EngineRequest::Start(fence(1), RunConfig { nic, ..host.definition(1) }));
+    host.ok(EngineRequest::Start(epoch_token(1), RunConfig { nic, ..host.definition(1) }));
     wait_until("the hook succeeds", || {
         route(&host, &routing).results.iter().any(|own| own.problem.is_none())
     });

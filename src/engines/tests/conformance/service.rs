@@ -19,7 +19,7 @@ use rustix::fs::Uid;
 use serde_json::json;
 
 use crate::host::{
-    Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, require_root, output_of, point,
+    Host, PROGRAM, Scratch, USER, block_on, epoch_token, epoch_token_in, make_template, require_root, output_of, point,
     running, wait_until,
 };
 use crate::leases::{HOUR, SOON, lease, leave_leases_to_the_watchdog, release};
@@ -102,11 +102,11 @@ fn only_root_and_the_hosts_user_may_send_requests() {
 fn bad_values_are_refused_before_anything_runs() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let refuses = |words, edit: &dyn Fn(&mut RunConfig)| {
         let mut definition = host.definition(1);
         edit(&mut definition);
-        host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Invalid, words);
+        host.refuses(EngineRequest::Start(epoch_token(1), definition), ProblemCode::Invalid, words);
     };
     let refuses_nic =
         |words, edit: &dyn Fn(&mut NicConfig)| refuses(words, &|given| edit(given.nic.as_mut().unwrap()));
@@ -120,8 +120,8 @@ fn bad_values_are_refused_before_anything_runs() {
     refuses_nic("is not another address", &|nic| nic.gateway = "fd00::1".parse().unwrap());
     refuses_nic("not a server's address", &|nic| nic.address = "127.0.0.2/8".parse().unwrap());
     refuses_nic("multicast", &|nic| nic.mac = Mac([1; 6]));
-    host.refuses(EngineRequest::SetMac(fence(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
-    host.refuses(EngineRequest::Stop(fence(1), 601), ProblemCode::Invalid, "0 to 600");
+    host.refuses(EngineRequest::SetMac(epoch_token(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
+    host.refuses(EngineRequest::Stop(epoch_token(1), 601), ProblemCode::Invalid, "0 to 600");
     let (mut stream, mut answer) = (connect(&host), String::new());
     stream.write_all(b"start everything\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
     assert!(answer.contains("cannot read the order"), "{answer}");
@@ -135,26 +135,26 @@ fn bad_values_are_refused_before_anything_runs() {
 }
 
 #[test]
-fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
+fn epochs_outlive_the_service_and_a_wipe_ends_its_epoch() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence_in(1, 5), "busybox"));
-    host.ok(EngineRequest::Wipe(fence_in(2, 5)));
+    host.ok(make_template(epoch_token_in(1, 5), "busybox"));
+    host.ok(EngineRequest::Wipe(epoch_token_in(2, 5)));
     host.start_engine_service(&[]);
-    for (fence, words) in [(fence_in(1, 4), "(epoch 4 < 5)"), (fence_in(2, 5), "was removed")] {
+    for (epoch_token, words) in [(epoch_token_in(1, 4), "(epoch 4 < 5)"), (epoch_token_in(2, 5), "was removed")] {
         let late = [
-            make_template(fence, "busybox"),
-            EngineRequest::Start(fence, host.definition(1)),
-            EngineRequest::TestBoot(fence, host.definition(1)),
-            EngineRequest::Stop(fence, 0),
-            EngineRequest::SetMac(fence, crate::host::mac(7)),
-            EngineRequest::Snapshot(fence, point(1)),
+            make_template(epoch_token, "busybox"),
+            EngineRequest::Start(epoch_token, host.definition(1)),
+            EngineRequest::TestBoot(epoch_token, host.definition(1)),
+            EngineRequest::Stop(epoch_token, 0),
+            EngineRequest::SetMac(epoch_token, crate::host::mac(7)),
+            EngineRequest::Snapshot(epoch_token, point(1)),
         ];
         late.into_iter().for_each(|request| host.refuses(request, ProblemCode::Fenced, words));
     }
-    host.refuses(EngineRequest::Wipe(fence_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
-    host.ok(EngineRequest::Wipe(fence_in(2, 5)));
-    host.ok(make_template(fence_in(2, 6), "busybox"));
+    host.refuses(EngineRequest::Wipe(epoch_token_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
+    host.ok(EngineRequest::Wipe(epoch_token_in(2, 5)));
+    host.ok(make_template(epoch_token_in(2, 6), "busybox"));
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     wait_until("both are stopped", || host.running() == [running(3)]);
     for number in [1, 2] {
         host.refuses(
-            EngineRequest::Start(fence(number), host.definition(number)),
+            EngineRequest::Start(epoch_token(number), host.definition(number)),
             ProblemCode::Fenced,
             "lease",
         );
@@ -194,7 +194,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     let leased = || fs::read_to_string(host.client.directory().join("leased.json")).unwrap();
     let before = leased();
     host.ok(lease(HOUR, 4, 60));
-    host.ok(EngineRequest::Wipe(fence(4)));
+    host.ok(EngineRequest::Wipe(epoch_token(4)));
     host.ok(lease(Duration::ZERO, 4, 60));
     assert_ne!(leased(), before);
     host.ok(lease(HOUR, 1, 60));
@@ -214,12 +214,12 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
 fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
     // A guest's own subvolume is copied into the snapshot, which can take long.
     output_of(Command::new("btrfs").args(["subvolume", "create"]).arg(host.volume(1).join("rootfs/own")));
     close_gate(&host, "cp", "--archive");
-    let copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
+    let copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
     let program = wait_at_gate(&host);
     host.ok(lease(HOUR, 1, 60));
     host.start(1);
@@ -231,7 +231,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
 
     host.start(2);
     host.read(2, "ready");
-    let stop = begin(&host, &EngineRequest::Stop(fence(2), 2));
+    let stop = begin(&host, &EngineRequest::Stop(epoch_token(2), 2));
     drop(stop);
     wait_until("a stop goes on without its client", || host.running().is_empty());
 }
@@ -244,7 +244,7 @@ fn a_frozen_container_thaws_when_the_service_is_killed() {
     host.make_script(1, COUNTER, "");
     host.start(1);
     close_gate(&host, "zfs", "snapshot");
-    let _copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
+    let _copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
     let program = wait_at_gate(&host);
     host.kill_service();
     wait_until("the service's program ends with it", || has_ended(&program));
@@ -258,7 +258,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
     host.make_script(1, COUNTER, "");
     host.start(1);
     close_gate(&host, "zfs", "snapshot");
-    let copy = begin(&host, &EngineRequest::Snapshot(fence(1), point(1)));
+    let copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
     let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
     let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
     wait_until("it is frozen", is_frozen);
@@ -282,7 +282,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
             }
         });
         let mut copy = connect(&host);
-        writeln!(copy, "{}", json!({"BackgroundOrder": EngineRequest::Snapshot(fence(1), point(2))}))
+        writeln!(copy, "{}", json!({"BackgroundOrder": EngineRequest::Snapshot(epoch_token(1), point(2))}))
             .unwrap();
         let seen = (wait_at_gate(&host), is_frozen(), copy);
         is_over.store(true, Ordering::Relaxed);

@@ -8,7 +8,7 @@ use engine_protocol::session::{Frame, SIP_REPORT_ADDRESS, SessionRequest, SipRep
 use log_format::event::StoreKind;
 use log_format::ids::ServerId;
 
-use crate::host::{Host, fence, make_template, require_root, server, wait_until};
+use crate::host::{Host, epoch_token, make_template, require_root, server, wait_until};
 use crate::session::Session;
 
 /// The next report of a session: its server and its datagram.
@@ -49,7 +49,7 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     for number in [2, 3] {
-        host.ok(make_template(fence(number), "busybox"));
+        host.ok(make_template(epoch_token(number), "busybox"));
     }
     let launch = host.volume(2).join("launch.json");
     let mut settings: serde_json::Value = serde_json::from_slice(&fs::read(&launch).unwrap()).unwrap();

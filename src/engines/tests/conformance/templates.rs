@@ -11,7 +11,7 @@ use engines::Client;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, POOL, PROGRAM, Scratch, WORKSPACE, block_on, fence, require_root, output_of, point, server, wait_until,
+    Host, POOL, PROGRAM, Scratch, WORKSPACE, block_on, epoch_token, require_root, output_of, point, server, wait_until,
 };
 use crate::sip_reports::next_report;
 
@@ -27,7 +27,7 @@ fn accounts_of(template: &str) -> Vec<SipAccount> {
 }
 
 fn make_volume(number: u8, contents: Contents, setup: GuestSetup) -> EngineRequest {
-    EngineRequest::MakeVolume { fence: fence(number), pool: POOL.to_owned(), contents, password: None, setup }
+    EngineRequest::MakeVolume { epoch_token: epoch_token(number), pool: POOL.to_owned(), contents, password: None, setup }
 }
 
 fn make_server(number: u8, template: &str, ssh_keys: Vec<String>) -> EngineRequest {
@@ -89,7 +89,7 @@ fn definition(host: &Host, number: u8) -> RunConfig {
 /// Starts a server, and waits until systemd has started all its services without a failure.
 #[track_caller]
 fn boot(host: &Host, number: u8) {
-    host.ok(EngineRequest::Start(fence(number), definition(host, number)));
+    host.ok(EngineRequest::Start(epoch_token(number), definition(host, number)));
     let state = || host.shell(number, "systemctl is-system-running 2>/dev/null; true");
     wait_until("the server has booted", || matches!(state().trim(), "running" | "degraded"));
     assert_eq!(state(), "running\n", "{}", host.shell(number, "systemctl --failed; journalctl -p warning"));
@@ -163,7 +163,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     nic.address = "10.9.0.22/24".parse().unwrap();
     let (address, gateway) = ("fd09::22/64".parse().unwrap(), "fd09::1".parse().unwrap());
     moved.more_addresses.push(engine_protocol::NicConfig { address, gateway, ..nic.clone() });
-    host.ok(EngineRequest::Reconfigure(fence(2), moved));
+    host.ok(EngineRequest::Reconfigure(epoch_token(2), moved));
     let is_ready = "ss -Hltn | grep -q '\\(fd09::22\\|::\\)]:5061' && systemctl list-jobs | grep -q '^No'";
     wait_until("it listens again", || host.shell(2, &format!("{is_ready} && echo yes; true")) == "yes\n");
     for (server, transport) in [("10.9.0.22", "udp"), ("10.9.0.22", "tls"), ("fd09::22", "tls")] {
@@ -175,7 +175,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     let first_key = key(2);
     host.shell(2, &format!("systemctl restart {template}"));
     assert_eq!(key(2), first_key, "a restart keeps the key");
-    host.ok(EngineRequest::Snapshot(fence(2), point(1)));
+    host.ok(EngineRequest::Snapshot(epoch_token(2), point(1)));
     let original = Contents::Point { of: server(2), point: point(1) };
     host.ok(make_volume(3, original, GuestSetup { is_clone: true, ..GuestSetup::default() }));
     boot(host, 3);

@@ -8,13 +8,13 @@ use engines::Client;
 use log_format::event::{EngineKind, StoreKind};
 use serde_json::json;
 
-use crate::host::{Host, Scratch, block_on, fence, require_root};
+use crate::host::{Host, Scratch, block_on, epoch_token, require_root};
 
 /// A start of a plain server, as a host of 0.3.0 writes it.
 fn plain_start() -> serde_json::Value {
     let nic = json!({"bridge": "br9", "awaits_bridge": false, "address": "10.9.0.1/24", "gateway": "10.9.0.254", "mac": crate::host::mac(1)});
     let config = json!({"name": "pbx", "engine": EngineKind::Lxc, "pool": "main", "memory_bytes": 1 << 26, "may_emulate": false, "card": nic, "expects_sip": false});
-    json!({"Start": [fence(1), config]})
+    json!({"Start": [epoch_token(1), config]})
 }
 
 #[test]

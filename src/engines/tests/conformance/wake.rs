@@ -9,7 +9,7 @@ use std::time::Duration;
 use engine_protocol::{DeadConnection, EngineRequest, HiddenResets, RunConfig};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, mac, make_template, require_root, server, wait_until};
+use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 
 fn wake(definition: &RunConfig, own: SocketAddr, peer: SocketAddr) -> EngineRequest {
@@ -63,9 +63,9 @@ pub(crate) fn a_machine_s_peers_are_woken(host: &Host, definition: &RunConfig) {
 fn a_peer_notices_a_restart_only_when_it_is_woken() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
+    host.ok(make_template(epoch_token(1), "busybox"));
     let definition = in_mode(&host, 1, AddressFilter::On);
-    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     wait_until("it is on the network", || host.reaches("10.9.0.1"));
     let listeners =
         [5_060, 22].map(|port| in_guest(&host, 1, || TcpListener::bind(("10.9.0.1", port)).unwrap()));

@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, Fence, TransferRequest};
+use engine_protocol::{EngineRequest, EpochToken, TransferRequest};
 use engines::stores::CallContext;
 use log_format::event::{Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::Epoch;
@@ -240,7 +240,7 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
         // The service wipes only a volume that it has noted as its own.
         let fence = a.client.directory().join(format!("fences/{SERVER}.json"));
         sh(&format!(r#"sed -i 's/null/["{}",1]/' {}"#, a.pool, fence.display()));
-        a.client.execute(EngineRequest::Wipe(shipment(2, None).fence)).await.unwrap();
+        a.client.execute(EngineRequest::Wipe(shipment(2, None).epoch_token)).await.unwrap();
         true
     };
     through_proxy(clients(), &shipment(2, Some(1)), Some(MIB), dropping).await.unwrap();
@@ -257,7 +257,7 @@ fn a_later_epoch_ends_a_running_transfer() {
         a.create(2 * MIB);
         a.snapshot(1);
         let taking_over = async |_: &mut [u8]| {
-            b.client.execute(EngineRequest::Stop(Fence { server: SERVER, epoch: Epoch::new(2) }, 0)).await.is_ok()
+            b.client.execute(EngineRequest::Stop(EpochToken { server: SERVER, epoch: Epoch::new(2) }, 0)).await.is_ok()
         };
         let clients = [a.client.clone(), b.client.clone()];
         let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over).await.unwrap_err();

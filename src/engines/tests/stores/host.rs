@@ -7,7 +7,7 @@ use std::process::{Child, Command};
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, Fence, TransferRequest};
+use engine_protocol::{EngineRequest, EpochToken, TransferRequest};
 use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
@@ -30,7 +30,7 @@ pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferReque
     TransferRequest {
         is_return: false,
         task: TaskId::default(),
-        fence: Fence { server: SERVER, epoch: Epoch::new(1) },
+        epoch_token: EpochToken { server: SERVER, epoch: Epoch::new(1) },
         point: point(number),
         from_pool: POOL.to_owned(),
         to_host: HostId::new(2),

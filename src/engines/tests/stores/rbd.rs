@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
-use engine_protocol::{Attachment, Fence, image_pool, read_ceph_files};
+use engine_protocol::{Attachment, EpochToken, image_pool, read_ceph_files};
 use engines::stores::{CallContext, Pools};
 use log_format::event::{EngineKind, ProblemCode};
 use log_format::ids::Epoch;
@@ -32,7 +32,7 @@ fn join(pools: &Pools, pool: &str, user: &str) {
 /// The server is new in the first epoch.
 fn attachment(epoch: u8) -> Attachment {
     Attachment {
-        fence: Fence { server: SERVER, epoch: Epoch::new(epoch.into()) },
+        epoch_token: EpochToken { server: SERVER, epoch: Epoch::new(epoch.into()) },
         pool: POOL.to_owned(),
         engine: EngineKind::Lxc,
         disk_bytes: 0,
@@ -89,7 +89,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         ));
         append(&file, ", synced").unwrap();
 
-        let fenced = a.fence(attachment(3).fence).unwrap();
+        let fenced = a.fence(attachment(3).epoch_token).unwrap();
         assert!(fenced.len() == 1 && administer("ceph osd blocklist ls").contains(&fenced[0]), "{fenced:?}");
         append(&file, ", late").unwrap_err();
         assert_eq!(b.attach(&attachment(2), None).unwrap_err().code, ProblemCode::Fenced);
@@ -103,7 +103,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         b.attach(&attachment(4), None).unwrap();
         append(&file_in(&hosts[1]), ", elsewhere").unwrap();
         b.detach(SERVER).unwrap();
-        a.fence(attachment(5).fence).unwrap();
+        a.fence(attachment(5).epoch_token).unwrap();
         a.attach(&attachment(5), None).unwrap();
         assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced, elsewhere");
 

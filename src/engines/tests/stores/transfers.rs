@@ -1,6 +1,6 @@
 //! Transfers over a sound connection.
 
-use engine_protocol::{EngineRequest, Fence, TransferRequest};
+use engine_protocol::{EngineRequest, EpochToken, TransferRequest};
 use engines::streams;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::Epoch;
@@ -107,7 +107,7 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
 
         for (host, epoch) in [(&b, 2), (&a, 3)] {
             host.client
-                .execute(EngineRequest::Stop(Fence { server: SERVER, epoch: Epoch::new(epoch) }, 0))
+                .execute(EngineRequest::Stop(EpochToken { server: SERVER, epoch: Epoch::new(epoch) }, 0))
                 .await
                 .unwrap();
             refused(&b, good(), ProblemCode::Fenced, &format!("(epoch 1 < {epoch})")).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::ports::{CEPH_KEY, GUEST_SETUP, ROOT_PASSWORD};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Fence, Password, Progress, RunConfig, SharedRequest, image_pool,
+    Contents, EngineRequest, EngineResponse, EpochToken, Password, Progress, RunConfig, SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step, TestCallOccasion};
@@ -51,7 +51,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             let taken = send_engine_request(
                 engines,
                 planned,
-                EngineRequest::Snapshot(transfer.fence, transfer.point),
+                EngineRequest::Snapshot(transfer.epoch_token, transfer.point),
                 None,
             )
             .await;
@@ -61,8 +61,8 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             };
             planned.report_step(sent.map(Output::Sent))
         }
-        Action::Request(EngineRequest::TestBoot(fence, definition), _) => {
-            planned.report(test_boot(engines, planned, *fence, definition).await)
+        Action::Request(EngineRequest::TestBoot(epoch_token, definition), _) => {
+            planned.report(test_boot(engines, planned, *epoch_token, definition).await)
         }
         Action::Request(engine_request, secret) => {
             planned.report(send_engine_request(engines, planned, engine_request.clone(), secret.clone()).await)
@@ -232,22 +232,22 @@ async fn send_engine_request(
         // Report lost snapshots first, which also fails any task that needs one of them.
         drop(engines.report_lost_snapshots(server).await);
     }
-    if let (EngineRequest::Start(fence, _), true) =
+    if let (EngineRequest::Start(epoch_token, _), true) =
         (&engine_request, planned.is_restart && engines.host.leader().is_some())
     {
-        let (server, generation) = (fence.server, planned.generation);
+        let (server, generation) = (epoch_token.server, planned.generation);
         drop(engines.report(Report::Condition { server, generation, condition: Condition::Stopped(None) }).await);
     }
     hide_resets(engines, planned, &engine_request).await;
     let report = |progress| note_progress(engines, planned, progress);
     let mut answer = engines.client.execute_with_progress(engine_request.clone(), report).await;
-    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, fence, .. }, Err(problem)) =
+    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, epoch_token, .. }, Err(problem)) =
         (&engine_request, &answer)
         && problem.code == ProblemCode::Missing
     {
         let place = PoolRef { host: engines.local_host_id(), pool: pool.clone() };
         let is_shared = engines.host.views().compute.is_shared(&place);
-        let pool = if is_shared { image_pool(pool, fence.server) } else { place.pool };
+        let pool = if is_shared { image_pool(pool, epoch_token.server) } else { place.pool };
         engines.fetch_image(*image, &pool, report).await?;
         answer = engines.client.execute_with_progress(engine_request, report).await;
     }
@@ -268,11 +268,11 @@ async fn send_engine_request(
 async fn test_boot(
     engines: &EngineHost,
     planned: &PlannedAction,
-    fence: Fence,
+    epoch_token: EpochToken,
     definition: &RunConfig,
 ) -> Result<EngineResponse, Problem> {
     let boot =
-        |definition| send_engine_request(engines, planned, EngineRequest::TestBoot(fence, definition), None);
+        |definition| send_engine_request(engines, planned, EngineRequest::TestBoot(epoch_token, definition), None);
     let ActionKey::Step(task, ..) = planned.name else { return boot(definition.clone()).await };
     let mut with_call = definition.clone();
     engines.add_test_call(task, &mut with_call).await;

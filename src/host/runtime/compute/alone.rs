@@ -52,21 +52,21 @@ impl AloneTask {
         let compute = &self.engines.host.views().compute;
         compute.host(this)?;
         let is_settled = |own: &&Startable| alone::report(compute, this, own).is_none();
-        let settled = self.borrowed.iter().filter(is_settled).map(|own| own.fence.server).collect();
+        let settled = self.borrowed.iter().filter(is_settled).map(|own| own.epoch_token.server).collect();
         if self.sent.as_ref().is_some_and(|(revision, _)| *revision == compute.revision()) {
             return Some((AloneRequest::Prepare { changed: Vec::new(), all: None, heard, settled }, None));
         }
         let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
         let wanted = if is_removed { Vec::new() } else { alone::startable(compute, this) };
-        let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.fence.server);
-        let all = Some(wanted.iter().map(|own| own.fence.server).collect());
+        let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.epoch_token.server);
+        let all = Some(wanted.iter().map(|own| own.epoch_token.server).collect());
         let (mut kept, mut changed): (Vec<_>, Vec<_>) =
             wanted.into_iter().partition(|own| known(own) == Some(own));
         // The rest follows in the next round, since no state has this revision.
         let revision = if changed.len() <= MAX_CHANGED { compute.revision() } else { u64::MAX };
         changed.truncate(MAX_CHANGED);
         kept.extend(changed.iter().cloned());
-        let list = kept.into_iter().map(|own| (own.fence.server, own)).collect();
+        let list = kept.into_iter().map(|own| (own.epoch_token.server, own)).collect();
         Some((AloneRequest::Prepare { changed, all, heard, settled }, Some((revision, list))))
     }
 

@@ -282,10 +282,10 @@ impl EngineHost {
                 host.confirm().await.ok_or_else(unconfirmed)?;
                 // Report lost snapshots first, or the new recovery point could displace the only
                 // intact one.
-                engines.report_lost_snapshots(offered.fence.server).await?;
+                engines.report_lost_snapshots(offered.epoch_token.server).await?;
                 let views = host.views();
                 let wanted =
-                    servers::expected_transfer(&views.compute, from, (offered.task, offered.fence.server));
+                    servers::expected_transfer(&views.compute, from, (offered.task, offered.epoch_token.server));
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
                 let wanted =

@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::ports::GuestSession;
 use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{
-    EngineRequest, EngineResponse, Fence, Hardware, MigrationRequest, MigrationSession, Progress,
+    EngineRequest, EngineResponse, EpochToken, Hardware, MigrationRequest, MigrationSession, Progress,
 };
 use log_format::event::{Problem, ProblemCode, Step};
 use log_format::ids::HostId;
@@ -32,7 +32,7 @@ impl EngineHost {
 
     async fn hardware_of(&self, machine: &LiveMove) -> Result<Hardware, Problem> {
         let mut session =
-            self.open_migration(machine.from, MigrationSession::Describe(machine.fence.server)).await?;
+            self.open_migration(machine.from, MigrationSession::Describe(machine.epoch_token.server)).await?;
         match timeout(DESCRIPTION_TIMEOUT, session.output.recv()).await {
             Ok(Some(Frame::Data(json))) => serde_json::from_slice(&json).map_err(|_| {
                 Problem::new(ProblemCode::Invalid, "the machine's host runs a later version of Palisade")
@@ -57,7 +57,7 @@ impl EngineHost {
     ) -> Result<EngineResponse, Problem> {
         let relayed = self.relay_machine(machine, report).await;
         let answer =
-            self.client.execute(EngineRequest::Migration(MigrationRequest::Conclude(machine.fence))).await?;
+            self.client.execute(EngineRequest::Migration(MigrationRequest::Conclude(machine.epoch_token))).await?;
         if matches!(answer, EngineResponse::Arrived(Some(_))) {
             Ok(answer)
         } else {
@@ -68,8 +68,8 @@ impl EngineHost {
     async fn relay_machine(&self, machine: &LiveMove, report: impl Fn(Progress)) -> Result<(), Problem> {
         let hardware = self.hardware_of(machine).await?;
         let total = hardware.data_bytes.saturating_add(hardware.definition.memory_bytes);
-        let receive = MigrationSession::Receive(machine.fence, machine.definition.clone().into());
-        let mut source = self.open_migration(machine.from, MigrationSession::Send(machine.fence)).await?;
+        let receive = MigrationSession::Receive(machine.epoch_token, machine.definition.clone().into());
+        let mut source = self.open_migration(machine.from, MigrationSession::Send(machine.epoch_token)).await?;
         let mut target = self.open_migration(self.local_host_id(), receive).await?;
         let mut done_bytes = 0;
         let count = |bytes| {
@@ -93,9 +93,9 @@ impl EngineHost {
         session: &MigrationSession,
     ) -> Result<(), Problem> {
         let refused = || Problem::new(ProblemCode::Fenced, "the source's log has no such move");
-        let fence = match session {
+        let epoch_token = match session {
             MigrationSession::Describe(_) => return Ok(()),
-            MigrationSession::Send(fence) => *fence,
+            MigrationSession::Send(epoch_token) => *epoch_token,
             MigrationSession::Receive(..) => return Err(refused()),
         };
         let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "the source hears no majority");
@@ -103,7 +103,7 @@ impl EngineHost {
         let views = self.host.views();
         let mut moves =
             views.compute.open_tasks().filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
-        let is_wanted = moves.any(|task| task.server().map(|server| Fence { server, epoch: task.epoch }) == Some(fence));
+        let is_wanted = moves.any(|task| task.server().map(|server| EpochToken { server, epoch: task.epoch }) == Some(epoch_token));
         is_wanted.then_some(()).ok_or_else(refused)
     }
 }

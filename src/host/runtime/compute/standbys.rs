@@ -40,7 +40,7 @@ impl EngineHost {
     /// The servers of other hosts that a person has started here.
     pub(super) async fn borrowed_servers(&self) -> Vec<ServerId> {
         match self.query(EngineRequest::Alone(AloneRequest::Borrowed)).await {
-            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|own| own.fence.server).collect(),
+            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|own| own.epoch_token.server).collect(),
             Ok(_) | Err(_) => Vec::new(),
         }
     }

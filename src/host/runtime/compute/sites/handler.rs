@@ -9,7 +9,7 @@ use api::ports::{PointAtSite, SiteInventory};
 use consensus::rt::bulk::{RawStream, Serving};
 use consensus::rt::pairing::{PairingHandler, PairingKey, PairingClient};
 use engine_protocol::session::Frame;
-use engine_protocol::{EngineRequest, EngineResponse, Fence, Manifest, Priority, TransferRequest};
+use engine_protocol::{EngineRequest, EngineResponse, EpochToken, Manifest, Priority, TransferRequest};
 use engines::streams::{self, Admission, Arrival};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -339,7 +339,7 @@ impl SiteHandler {
         let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
             (room, Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)))
         });
-        let request = transfer_of(Fence { server: copy.server, epoch: own.epoch }, copy.point, permit);
+        let request = transfer_of(EpochToken { server: copy.server, epoch: own.epoch }, copy.point, permit);
         let admission = Admission { request, limit, priority: Priority::Background };
         Ok(Offer { admission, copy, answers_sip: manifest.answers_sip, keep })
     }
@@ -384,7 +384,7 @@ impl SiteHandler {
                 let compute = &self.engines.host.views().compute;
                 let own = compute.server(server).filter(|own| compute.point(server, point, &own.place).is_some());
                 if let Some(own) = own {
-                    return Ok(transfer_of(Fence { server, epoch: own.epoch }, point, &own.place));
+                    return Ok(transfer_of(EpochToken { server, epoch: own.epoch }, point, &own.place));
                 }
             }
             if KEEP_ALIVE_INTERVAL <= reported.elapsed() {
@@ -405,10 +405,10 @@ async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Resu
 }
 
 /// A transfer into this pool or out of it, as this host's engine service knows it.
-fn transfer_of(fence: Fence, point: RecoveryPointId, permit: &PoolRef) -> TransferRequest {
+fn transfer_of(epoch_token: EpochToken, point: RecoveryPointId, permit: &PoolRef) -> TransferRequest {
     TransferRequest {
         task: TaskId::new(point.get()),
-        fence,
+        epoch_token,
         point,
         from_pool: permit.pool.clone(),
         to_host: permit.host,

@@ -126,7 +126,7 @@ impl EngineHost {
         // So no recovery point arrives before its server's state.
         let reported = {
             let views = self.host.views();
-            views.compute.report_for_sites(&views.accounts, transfer.fence.server)
+            views.compute.report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
         self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
@@ -142,7 +142,7 @@ impl EngineHost {
         is_last: bool,
     ) -> Result<Transfer, Problem> {
         let target = self.target(site).await?;
-        let wanted = SiteRequest::Return { server: request.fence.server, point: request.point, is_last };
+        let wanted = SiteRequest::Return { server: request.epoch_token.server, point: request.point, is_last };
         let (stream, ()) = target.open(&wanted).await?;
         let (began, admission) =
             (Instant::now(), Admission { request, limit: None, priority: Priority::Usual });

@@ -6,7 +6,7 @@
 
 use std::path::PathBuf;
 
-use engine_protocol::Fence;
+use engine_protocol::EpochToken;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, ServerId};
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ use super::locks::{LockKind, ServerLocks};
 use crate::context::CallContext;
 use crate::records;
 
-pub(super) struct Fences {
+pub(super) struct Epochs {
     folder: PathBuf,
     /// One lock for each server, so that a write to a busy disk delays no other server.
     locks: ServerLocks,
@@ -37,27 +37,27 @@ pub(super) struct Record {
     dropped: Option<Epoch>,
 }
 
-impl Fences {
+impl Epochs {
     pub(super) fn new(folder: PathBuf) -> Self {
         Self { folder, locks: ServerLocks::default() }
     }
 
     /// Refuses a request of an earlier epoch, or of the epoch in which the server was wiped. A
     /// later epoch is on disk before this returns, so that a crash cannot let an old request in.
-    pub(super) fn admit(&self, fence: Fence) -> Result<Record, Problem> {
-        self.change(fence, |record| record.refuse_if_wiped(fence))
+    pub(super) fn admit(&self, epoch_token: EpochToken) -> Result<Record, Problem> {
+        self.change(epoch_token, |record| record.refuse_if_wiped(epoch_token))
     }
 
     /// Checks the epoch of a transfer. A wiped server is accepted, since snapshots outlive their
     /// volume.
-    pub(super) fn admit_stream(&self, fence: Fence) -> Result<(), Problem> {
-        self.change(fence, |_| Ok(())).map(drop)
+    pub(super) fn admit_stream(&self, epoch_token: EpochToken) -> Result<(), Problem> {
+        self.change(epoch_token, |_| Ok(())).map(drop)
     }
 
     /// Checks the epoch of a wipe, and marks the server as wiped, so that a late request of the
     /// same epoch cannot create or start it again.
-    pub(super) fn admit_wipe(&self, fence: Fence) -> Result<Record, Problem> {
-        self.change(fence, |record| {
+    pub(super) fn admit_wipe(&self, epoch_token: EpochToken) -> Result<Record, Problem> {
+        self.change(epoch_token, |record| {
             record.is_wiped = true;
             Ok(())
         })
@@ -82,80 +82,80 @@ impl Fences {
     }
 
     /// Records a server's new volume, or that it has none left.
-    pub(super) fn record_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
-        let second = pool.and(self.record(fence.server).second);
-        self.record_volumes(fence, pool, second)
+    pub(super) fn record_volume(&self, epoch_token: EpochToken, pool: Option<&str>) -> Result<(), Problem> {
+        let second = pool.and(self.record(epoch_token.server).second);
+        self.record_volumes(epoch_token, pool, second)
     }
 
     pub(super) fn record_volumes(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         pool: Option<&str>,
         second: Option<String>,
     ) -> Result<(), Problem> {
         let note = |record: &mut Record| {
-            (record.volume, record.second) = (pool.map(|pool| (pool.to_owned(), fence.epoch)), second);
+            (record.volume, record.second) = (pool.map(|pool| (pool.to_owned(), epoch_token.epoch)), second);
             Ok(())
         };
-        self.change(fence, note).map(drop)
+        self.change(epoch_token, note).map(drop)
     }
 
     /// Records that a server uses its volume in this pool, if it had none or that was its second.
-    pub(super) fn record_use(&self, fence: Fence, pool: &str) -> Result<(), Problem> {
+    pub(super) fn record_use(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             if record.volume.is_none() || record.second.as_deref() == Some(pool) {
-                record.second = record.volume.replace((pool.to_owned(), fence.epoch)).map(|(pool, _)| pool);
+                record.second = record.volume.replace((pool.to_owned(), epoch_token.epoch)).map(|(pool, _)| pool);
             }
-            record.refuse_if_wiped(fence)
+            record.refuse_if_wiped(epoch_token)
         };
-        self.change(fence, note).map(drop)
+        self.change(epoch_token, note).map(drop)
     }
 
     /// Records a volume of an unknown epoch, which no job must take for one that it has made.
-    pub(super) fn record_found(&self, fence: Fence, pool: String) -> Result<(), Problem> {
+    pub(super) fn record_found(&self, epoch_token: EpochToken, pool: String) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             record.volume.get_or_insert((pool, Epoch::default()));
             Ok(())
         };
-        self.change(fence, note).map(drop)
+        self.change(epoch_token, note).map(drop)
     }
 
     /// Refuses late requests of a move within this host. `None`: its second volume is gone already.
-    pub(super) fn admit_drop(&self, fence: Fence) -> Result<Option<Record>, Problem> {
-        let record = self.change(self.after(fence)?, |_| Ok(()))?;
-        Ok((record.dropped < Some(fence.epoch)).then_some(record))
+    pub(super) fn admit_drop(&self, epoch_token: EpochToken) -> Result<Option<Record>, Problem> {
+        let record = self.change(self.after(epoch_token)?, |_| Ok(()))?;
+        Ok((record.dropped < Some(epoch_token.epoch)).then_some(record))
     }
 
-    pub(super) fn record_drop(&self, fence: Fence, pool: &str) -> Result<(), Problem> {
+    pub(super) fn record_drop(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             let kept = record.second.take().filter(|second| second != pool);
             (record.volume, record.dropped) =
-                (kept.map(|kept| (kept, fence.epoch)).or(record.volume.take()), Some(fence.epoch));
+                (kept.map(|kept| (kept, epoch_token.epoch)).or(record.volume.take()), Some(epoch_token.epoch));
             Ok(())
         };
-        self.change(self.after(fence)?, note).map(drop)
+        self.change(self.after(epoch_token)?, note).map(drop)
     }
 
     /// The fence of a server once the job with this one has ended.
-    fn after(&self, fence: Fence) -> Result<Fence, Problem> {
-        Ok(Fence { epoch: self.epoch(fence.server)?.max(fence.epoch.next()), ..fence })
+    fn after(&self, epoch_token: EpochToken) -> Result<EpochToken, Problem> {
+        Ok(EpochToken { epoch: self.epoch(epoch_token.server)?.max(epoch_token.epoch.next()), ..epoch_token })
     }
 
     fn change(
         &self,
-        fence: Fence,
+        epoch_token: EpochToken,
         edit: impl FnOnce(&mut Record) -> Result<(), Problem>,
     ) -> Result<Record, Problem> {
-        let _guard = self.locks.take(fence.server, LockKind::Volume, &CallContext::default())?;
-        let path = self.path(fence.server);
+        let _guard = self.locks.take(epoch_token.server, LockKind::Volume, &CallContext::default())?;
+        let path = self.path(epoch_token.server);
         let before: Record = records::read(&path)?.unwrap_or_default();
-        if fence.epoch < before.epoch {
-            let (server, given, seen) = (fence.server, fence.epoch, before.epoch);
+        if epoch_token.epoch < before.epoch {
+            let (server, given, seen) = (epoch_token.server, epoch_token.epoch, before.epoch);
             let detail = format!("this host is no longer owner of {server} (epoch {given} < {seen})");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
-        let is_wiped = before.is_wiped && fence.epoch == before.epoch;
-        let mut after = Record { epoch: fence.epoch, is_wiped, ..before.clone() };
+        let is_wiped = before.is_wiped && epoch_token.epoch == before.epoch;
+        let mut after = Record { epoch: epoch_token.epoch, is_wiped, ..before.clone() };
         edit(&mut after)?;
         if after != before {
             records::write(&path, &after)?;
@@ -174,9 +174,9 @@ impl Record {
         self.volume.iter().map(|(pool, _)| pool).chain(&self.second).cloned().collect()
     }
 
-    fn refuse_if_wiped(&self, fence: Fence) -> Result<(), Problem> {
+    fn refuse_if_wiped(&self, epoch_token: EpochToken) -> Result<(), Problem> {
         if self.is_wiped {
-            let detail = format!("{} was removed from this host in epoch {}", fence.server, fence.epoch);
+            let detail = format!("{} was removed from this host in epoch {}", epoch_token.server, epoch_token.epoch);
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         Ok(())
