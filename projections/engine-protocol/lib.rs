@@ -25,7 +25,7 @@ pub mod session;
 mod setup;
 mod shared;
 mod test_call;
-mod tolls;
+mod toll_fraud;
 mod liveness;
 mod wake;
 
@@ -64,7 +64,7 @@ pub use self::sentences::{FailureSentence, FallbackSentence, PrerequisiteSentenc
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, OrphanedImage, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};
-pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
+pub use self::toll_fraud::{EndingRequest, HookedCall, TollOrders};
 pub use self::liveness::{
     HealthProbe, Connection, DamagedFile, RunExit, ExitCause, LimitUsage, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
     PauseReason, PoolFault, PoolFlaw, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, SnapshotTrouble, Liveness,
@@ -267,7 +267,8 @@ pub enum EngineRequest {
     /// peer notices that the connection is dead. Takes about a millisecond for each.
     Wake(ServerId, RunConfig, Vec<DeadConnection>),
     /// Ends the foreign and premium calls of a running server. Takes up to half a minute with a hook.
-    Tolls(ServerId, RunConfig, Box<TollOrders>),
+    #[serde(rename = "Tolls")]
+    TollFraud(ServerId, RunConfig, Box<TollOrders>),
     /// Registers at a running server's address, and calls its echo. Answered by
     /// [`EngineResponse::Called`] within half a minute.
     TestCall(ServerId, NicConfig, TestCallOrder),

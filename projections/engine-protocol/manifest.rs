@@ -65,8 +65,8 @@ pub struct Manifest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside: Option<OutsideAddress>,
     /// The options about the numbers that it may call, apart for the same reason.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tolls: Vec<ServerOption>,
+    #[serde(rename = "tolls", default, skip_serializing_if = "Vec::is_empty")]
+    pub toll_options: Vec<ServerOption>,
     /// The names of its certificate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate_names: Vec<String>,
@@ -135,7 +135,7 @@ impl Manifest {
         let own = Reachability { forwards, names: self.certificate_names.clone() };
         spec.drop_reachability();
         spec.options.extend((!own.is_empty()).then_some(ServerOption::Reachability(own)));
-        spec.options.extend(self.tolls.iter().cloned());
+        spec.options.extend(self.toll_options.iter().cloned());
         spec.options.extend(self.ports.clone().map(ServerOption::Ports));
         let prefixes = ServerOption::TrunkPrefixes(TrunkPrefixes(self.trunk_prefixes.clone()));
         spec.options.extend((!prefixes.is_default()).then_some(prefixes));

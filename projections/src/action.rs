@@ -151,9 +151,9 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ReachabilityLost | Kind::RenewalRescheduled | Kind::HookLimitFound => return None,
         Kind::CallBaselineLearned | Kind::DiallingLearned => return None,
         Kind::HomeCountrySet => ("calls.set-home", &[("partition", "partition")]),
-        Kind::TollsAllowed => ("vps.allow-calls", SERVER),
+        Kind::TollCallsAllowed => ("vps.allow-calls", SERVER),
         Kind::UpdateDefined => return None,
-        Kind::CustomerTollsSet => ("partition.tolls", &[("partition", "partition")]),
+        Kind::CustomerTollFraudSet => ("partition.tolls", &[("partition", "partition")]),
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
         Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested | Kind::MailTestRefused => {
             return None;
@@ -309,8 +309,8 @@ pub(crate) fn customer_of_server(event: &Event) -> Option<&String> {
         ComputeEvent::QuotasSet(set) => Some(&set.customer),
         ComputeEvent::CallRecordsSet(set) => set.customer.as_ref(),
         ComputeEvent::HomeCountrySet(set) => set.customer.as_ref(),
-        ComputeEvent::TollsAllowed(allowed) => Some(&allowed.subject.customer),
-        ComputeEvent::CustomerTollsSet(set) => Some(&set.customer),
+        ComputeEvent::TollCallsAllowed(allowed) => Some(&allowed.subject.customer),
+        ComputeEvent::CustomerTollFraudSet(set) => Some(&set.customer),
         ComputeEvent::CertificateNamesGiven(given) => Some(&given.customer),
         ComputeEvent::CertificateChanged(changed) => Some(&changed.server.as_ref()?.customer),
         ComputeEvent::CallsRead(read) => Some(&read.customer),

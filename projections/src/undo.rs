@@ -33,11 +33,11 @@ impl Undo {
             | Kind::LimitsImposed
             | Kind::CustomerDescribed
             | Kind::CallRecordsSet
-            | Kind::CustomerTollsSet
+            | Kind::CustomerTollFraudSet
             | Kind::CallBaselineLearned
             | Kind::DiallingLearned
             | Kind::HomeCountrySet
-            | Kind::TollsAllowed
+            | Kind::TollCallsAllowed
             | Kind::TestCallSet
             | Kind::TestCallMade
             | Kind::SipAnswered

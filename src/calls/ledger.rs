@@ -13,7 +13,7 @@ use sensors::signalling::{Signal, Transport};
 use crate::accounts::Accounts;
 use crate::call::{Call, MAX_LEGS};
 use crate::leg::Leg;
-use crate::tolls::Diversions;
+use crate::toll_fraud::Diversions;
 use crate::{failure, micros};
 pub use audio::mark_bad_uplink;
 

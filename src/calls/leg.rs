@@ -11,7 +11,7 @@ use sensors::signalling::{Dialog, Hop, Media, Signal};
 use crate::accounts::Accounts;
 use crate::leg_audio::LegAudio;
 use crate::timeline::Span;
-use crate::tolls::Mark;
+use crate::toll_fraud::Mark;
 use crate::{rounded, second};
 
 /// The most addresses for audio of each end.

@@ -27,7 +27,7 @@ mod test_call;
 #[cfg(test)]
 mod tests;
 mod timeline;
-mod tolls;
+mod toll_fraud;
 mod trend;
 
 pub use accounts::Accounts;
@@ -37,7 +37,7 @@ pub use ledger::{PendingRecords, Ledger, bound_together, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
 pub use test_call::rate_test_call;
-pub use tolls::{TollActions, TollPolicy, Tolls};
+pub use toll_fraud::{TollActions, TollPolicy, TollFraudDetector};
 pub use trend::{Streak, Trend};
 
 fn rounded(number: f64, decimals: i32) -> f64 {

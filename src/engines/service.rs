@@ -55,7 +55,7 @@ mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
 mod test_call;
-mod tolls;
+mod toll_fraud;
 mod undoing;
 mod usage;
 mod liveness;

@@ -24,7 +24,7 @@ mod test_call;
 #[cfg(test)]
 mod tests;
 mod ties;
-mod tolls;
+mod toll_fraud;
 mod usage;
 mod server;
 

@@ -453,7 +453,7 @@ words! {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename = "VpsTolls", default)]
-pub struct ServerTolls {
+pub struct TollFraudProtection {
     /// Null if a burst of its calls would be stopped.
     pub gap: Option<TollGap>,
     /// The gap in words.

@@ -54,7 +54,8 @@ pub struct Server {
     pub home_country: Option<String>,
     /// The countries that it may always call, without those of its customer.
     pub always_call: Vec<String>,
-    pub tolls: super::ServerTolls,
+    #[serde(rename = "tolls")]
+    pub toll_fraud: super::TollFraudProtection,
     /// The server's place in a failover, a drain and a boot of its host: a higher one comes first.
     pub priority: u32,
     /// How a virtual machine boots: bios or uefi. Null for a container.

@@ -121,7 +121,7 @@ server_options! {
 
 impl ServerOption {
     /// Whether it says which numbers the server may call.
-    pub const fn is_about_tolls(&self) -> bool {
+    pub const fn is_about_toll_fraud(&self) -> bool {
         matches!(self, Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_))
             || matches!(self, Self::TrunkPrefixes(_) | Self::TollStop(_))
     }
@@ -168,7 +168,7 @@ impl ServerSpec {
     }
 
     /// Whether any of its calls are stopped for their destination.
-    pub fn stops_tolls(&self) -> bool {
+    pub fn stops_toll_fraud(&self) -> bool {
         self.is_home_only() || self.toll_stop().is_some()
     }
 
@@ -218,7 +218,7 @@ impl ServerSpec {
             matches!(option, ServerOption::Check(_) | ServerOption::RestartWhenSilent(_) | ServerOption::Priority(_))
                 || matches!(option, ServerOption::Reachability(_))
                 || option.is_about_safety()
-                || (option.is_about_tolls() && !self.stops_tolls())
+                || (option.is_about_toll_fraud() && !self.stops_toll_fraud())
         };
         self.options.iter().filter(move |option| !is_of_host(option))
     }

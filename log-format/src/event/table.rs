@@ -637,7 +637,7 @@ events! {
         /// A host has learned more of its server's calls to foreign and premium numbers.
         0x0c78 CallBaselineLearned(CallBaselineLearned) as "CallHabitsLearned", schema 1, Control, level 17;
         /// The provider has chosen what toll fraud leads to at a customer.
-        0x0c79 CustomerTollsSet(CustomerTollsSet) as "PartitionTollsSet", schema 1, Audit, level 17;
+        0x0c79 CustomerTollFraudSet(CustomerTollFraudSet) as "PartitionTollsSet", schema 1, Audit, level 17;
         /// A batch runs a command in each of its servers.
         0x0c7a UpdateDefined(UpdateDefined), schema 1, Audit, level 17;
         /// A recovered cluster has a record of the lost one's audit log.
@@ -667,6 +667,6 @@ events! {
         /// The cluster or a customer has another home country.
         0x0c93 HomeCountrySet(HomeCountrySet), schema 1, Audit, level 18;
         /// A user has found a server's stopped calls legitimate.
-        0x0c94 TollsAllowed(TollsAllowed), schema 1, Audit, level 18;
+        0x0c94 TollCallsAllowed(TollCallsAllowed) as "TollsAllowed", schema 1, Audit, level 18;
     }
 }

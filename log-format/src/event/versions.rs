@@ -148,7 +148,7 @@ impl Event {
                 ComputeEvent::ServerRemembered(known) => known.profile.level(),
                 ComputeEvent::ServerChanged(changed) => changed.before.level().max(changed.after.level()),
                 ComputeEvent::RecoveryPointKept(kept) => kept.point.profile.level(),
-                ComputeEvent::CustomerTollsSet(set) => set.mode?.level(),
+                ComputeEvent::CustomerTollFraudSet(set) => set.mode?.level(),
                 ComputeEvent::TaskPlanned(planned) => {
                     planned.steps.iter().filter_map(|step| step.level()).max()
                 }

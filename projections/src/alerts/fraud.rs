@@ -61,7 +61,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
             None => format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}"),
         };
         let alert = Alert { since: at, ..about.alert(AlertKind::TollFraud, &text, &remedy) };
-        let is_allowed = server.is_some_and(|server| at <= shown.compute.tolls_allowed_at(server.id));
+        let is_allowed = server.is_some_and(|server| at <= shown.compute.toll_calls_allowed_at(server.id));
         if !is_allowed && !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {
             alerts.entry(alert.id.clone()).or_insert(alert);
         }

@@ -113,7 +113,7 @@ impl Manifests<'_> {
             nics: spec.nics.iter().map(nic).collect(),
             exclusion: spec.exclusion,
             rules: spec.rules.clone(),
-            tolls: spec.options.extract_if(.., |option| option.is_about_tolls()).collect(),
+            toll_options: spec.options.extract_if(.., |option| option.is_about_toll_fraud()).collect(),
             options: spec.options,
             outside: own.outside().cloned(),
             certificate_names: own.names,

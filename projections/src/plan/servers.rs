@@ -674,7 +674,7 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
         more_addresses: addresses.collect(),
         options: profile
             .engine_options()
-            .filter(|option| !option.is_about_tolls())
+            .filter(|option| !option.is_about_toll_fraud())
             .cloned()
             .chain(compute.toll_options(profile))
             .collect(),

@@ -238,7 +238,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::DiallingLearned(learned) => {
             format!("The host has learned how {} writes telephone numbers.", named(&learned.subject.name))
         }
-        ComputeEvent::TollsAllowed(allowed) => {
+        ComputeEvent::TollCallsAllowed(allowed) => {
             format!("The stopped calls of {} are legitimate, and may go on.", named(&allowed.subject.name))
         }
         ComputeEvent::HomeCountrySet(set) => format!(
@@ -246,7 +246,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             set.customer.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
             set.country.map_or("not set".to_owned(), |country| country.to_string())
         ),
-        ComputeEvent::CustomerTollsSet(set) => format!(
+        ComputeEvent::CustomerTollFraudSet(set) => format!(
             "At the customer {}, the rule account-fraud is set to {}, and {} countries may always be called.",
             named(&set.customer),
             set.mode.map_or("the cluster's mode", |mode| mode.name()),

@@ -47,7 +47,7 @@ mod sites;
 mod snapshots;
 mod tenants;
 mod test_calls;
-mod tolls;
+mod toll_fraud;
 mod trunks;
 mod undo;
 mod updates;

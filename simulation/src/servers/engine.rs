@@ -285,7 +285,7 @@ impl Engine {
             | EngineRequest::Liveness
             | EngineRequest::CheckHealth(_)
             | EngineRequest::Wake(..)
-            | EngineRequest::Tolls(..)
+            | EngineRequest::TollFraud(..)
             | EngineRequest::HideResets(_)
             | EngineRequest::Probe(_)
             | EngineRequest::Space
@@ -347,7 +347,7 @@ impl Engine {
             | EngineRequest::Liveness
             | EngineRequest::CheckHealth(_)
             | EngineRequest::Wake(..)
-            | EngineRequest::Tolls(..)
+            | EngineRequest::TollFraud(..)
             | EngineRequest::HideResets(_)
             | EngineRequest::Probe(_)
             | EngineRequest::Space

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use calls::{Ledger, TollPolicy, Tolls};
+use calls::{Ledger, TollPolicy, TollFraudDetector};
 use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Signal, Transport};
 
@@ -20,7 +20,7 @@ const START: Timestamp = Timestamp::from_seconds(1_800_000_000);
 #[derive(Default)]
 struct System {
     ledger: Ledger,
-    tolls: Tolls,
+    toll_fraud: TollFraudDetector,
     policy: TollPolicy,
 }
 
@@ -52,7 +52,7 @@ impl System {
     /// As a host does it: with a copy of the terms from the log's state.
     fn judge(&mut self, now: Timestamp) {
         let policy = TollPolicy { is_judged: true, may_stop: true, ..self.policy.clone() };
-        let actions = self.tolls.step(&mut self.ledger, &policy, now);
+        let actions = self.toll_fraud.step(&mut self.ledger, &policy, now);
         actions.baseline.into_iter().for_each(|habits| self.policy.baseline = habits);
         actions.dialling.into_iter().for_each(|dialling| self.policy.dialling = dialling);
     }

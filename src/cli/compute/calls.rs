@@ -6,7 +6,7 @@ use std::io::Write;
 
 use api_types::compute::{
     CallGap, CallList, CallQuality, CallRecord, CallSettings, Home, HomeSource, PatchCallSettings, PeerSide,
-    PutHome, PutTollSettings, QualitySeries, TollSettings, Server, ServerTolls,
+    PutHome, PutTollSettings, QualitySeries, TollSettings, Server, TollFraudProtection,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
@@ -336,7 +336,7 @@ struct FraudSettings {
 fn fraud(arguments: &Fraud) -> Result<(), Failure> {
     let Fraud { customer, home_country, format, host, .. } = arguments;
     let owner = customer.as_ref().map(|name| resource_path("partitions", name));
-    let of_customer = owner.as_ref().map(|owner| customer_tolls(owner, arguments)).transpose()?;
+    let of_customer = owner.as_ref().map(|owner| toll_fraud_settings_of(owner, arguments)).transpose()?;
     let path = format!("{}/home", owner.as_deref().unwrap_or("/calls"));
     let home: Home = match home_country {
         Some(country) => send(host, "PUT", &path, &PutHome { country: country.clone() })?,
@@ -356,7 +356,7 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
     Ok(())
 }
 
-fn customer_tolls(
+fn toll_fraud_settings_of(
     owner: &str,
     Fraud { mode, always_call, host, .. }: &Fraud,
 ) -> Result<Received<TollSettings>, Failure> {
@@ -374,7 +374,7 @@ fn customer_tolls(
 
 fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
-    let stopped = get::<Server>(host, &format!("{path}?usage=false"))?.tolls.stopped;
+    let stopped = get::<Server>(host, &format!("{path}?usage=false"))?.toll_fraud.stopped;
     crate::requests::send_empty::<serde::de::IgnoredAny>(host, "POST", &format!("{path}/allow-calls"))?;
     super::display::wait_until_changes_applied(host, name)?;
     let usual = if stopped.is_empty() {
@@ -388,9 +388,9 @@ fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 
 /// The rows of `server show` about toll fraud.
 pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
-    let tolls = &server.tolls;
+    let toll_fraud = &server.toll_fraud;
     let mut rows = Vec::new();
-    let home = server.home_country.as_ref().map(|country| match &tolls.home_source {
+    let home = server.home_country.as_ref().map(|country| match &toll_fraud.home_source {
         Some(HomeSource::Learned) => format!("{country} (learned)"),
         Some(source @ (HomeSource::Customer | HomeSource::Cluster)) => {
             format!("{country} (that of the {source})")
@@ -399,22 +399,22 @@ pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
     });
     let countries = Vec::from_iter(home.iter().chain(&server.always_call).cloned());
     rows.extend((!countries.is_empty()).then(|| ("at home in", countries.join(", "))));
-    let learned = tolls.learned_prefixes.iter().map(|prefix| format!("{prefix} (learned)"));
-    let prefixes = Vec::from_iter(tolls.trunk_prefixes.iter().cloned().chain(learned));
+    let learned = toll_fraud.learned_prefixes.iter().map(|prefix| format!("{prefix} (learned)"));
+    let prefixes = Vec::from_iter(toll_fraud.trunk_prefixes.iter().cloned().chain(learned));
     rows.extend((!prefixes.is_empty()).then(|| ("trunk prefix", prefixes.join(", "))));
     // A host of 0.3.0 says nothing of all this.
-    if *tolls != ServerTolls::default() && !server.nics.is_empty() {
-        let gap = tolls.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
+    if *toll_fraud != TollFraudProtection::default() && !server.nics.is_empty() {
+        let gap = toll_fraud.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
         let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";
         rows.push(("toll fraud", gap.unwrap_or_else(|| stopped.to_owned())));
     }
-    if !tolls.stopped.is_empty() {
-        let others = if tolls.stops_new { " and other new costly destinations" } else { "" };
-        rows.push(("stopped", format!("calls to {}{others}", tolls.stopped.join(", "))));
+    if !toll_fraud.stopped.is_empty() {
+        let others = if toll_fraud.stops_new { " and other new costly destinations" } else { "" };
+        rows.push(("stopped", format!("calls to {}{others}", toll_fraud.stopped.join(", "))));
     }
-    let unreadable = counted(tolls.unreadable_calls.into(), "number", "numbers");
+    let unreadable = counted(toll_fraud.unreadable_calls.into(), "number", "numbers");
     rows.extend(
-        (0 < tolls.unreadable_calls).then(|| ("unreadable", format!("at least {unreadable} in a day"))),
+        (0 < toll_fraud.unreadable_calls).then(|| ("unreadable", format!("at least {unreadable} in a day"))),
     );
     rows.into_iter().map(|(name, text)| (name, plain(&text))).collect()
 }

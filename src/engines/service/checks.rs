@@ -37,7 +37,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::TestBoot(_, given) => check_definition(given),
         EngineRequest::CheckRequirements(needs) => check_definition(&needs.definition),
         EngineRequest::CheckHealth(health_checks) => validate_health_checks(health_checks),
-        EngineRequest::Tolls(_, given, _) => check_definition(given),
+        EngineRequest::TollFraud(_, given, _) => check_definition(given),
         EngineRequest::TestCall(_, nic, order) => check_nic(nic).and(check_test_call(order)),
         EngineRequest::Wake(_, given, dead) => check_definition(given).and(check_wake(given, dead)),
         EngineRequest::Probe(probe) => check_probe(probe),

@@ -62,7 +62,7 @@ impl Service {
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(self.check_health(health_checks))),
             EngineRequest::Wake(server, definition, dead) => self.wake(server, &definition, &dead).map(done),
-            EngineRequest::Tolls(server, given, orders) => self.end_tolls(server, &given, &orders).map(done),
+            EngineRequest::TollFraud(server, given, orders) => self.end_toll_calls(server, &given, &orders).map(done),
             EngineRequest::TestCall(server, nic, order) => self.test_call(server, &nic, order).map(called),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),

@@ -11,7 +11,7 @@ pub(crate) mod monitor;
 mod mounts;
 mod phones;
 pub(crate) mod reports;
-mod tolls;
+mod toll_fraud;
 mod uptime;
 mod wake;
 mod watch;

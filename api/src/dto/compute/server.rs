@@ -45,7 +45,7 @@ impl ComputeView<'_> {
             },
             home_country: self.compute.home_country(server).map(|country| country.to_string()),
             always_call: server.profile.always_call().iter().map(ToString::to_string).collect(),
-            tolls: self.tolls(server),
+            toll_fraud: self.toll_fraud(server),
             unreachable: self.unreachable(server),
             forwards: self.forwards(server),
             ports: super::ports::port_rules(server.profile.ports()),

@@ -38,9 +38,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::patch("/partitions/{partition}/calls", |call| Box::pin(settings::change(call)))
         .may(Privilege::ServerEdit)
         .names_harm(),
-    Route::get("/partitions/{partition}/tolls", |call| Box::pin(settings::show_tolls(call)))
+    Route::get("/partitions/{partition}/tolls", |call| Box::pin(settings::show_toll_fraud_settings(call)))
         .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_tolls(call)))
+    Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_toll_fraud_settings(call)))
         .may(Privilege::SettingsEdit),
     Route::get("/calls/home", |call| Box::pin(settings::show_home(call))).may(Privilege::HostRead),
     Route::put("/calls/home", |call| Box::pin(settings::set_home(call))).may(Privilege::SettingsEdit),

@@ -49,7 +49,7 @@ pub(super) fn events() -> Vec<Event> {
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
         CallBaselineLearned { subject: subject(), baseline }.into(),
-        CustomerTollsSet { customer: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
+        CustomerTollFraudSet { customer: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { server: subject().id, profile: restricted }.into(),
         carried_record(),
     ];
@@ -232,8 +232,8 @@ pub(super) fn toll_stops() -> Vec<Event> {
     vec![
         DiallingLearned { subject: subject(), dialling }.into(),
         HomeCountrySet { customer: Some(customer.clone()), country: home }.into(),
-        TollsAllowed { subject: subject(), tolls: vec![somalia] }.into(),
+        TollCallsAllowed { subject: subject(), destinations: vec![somalia] }.into(),
         ServerRemembered { server: subject().id, profile: stopped }.into(),
-        CustomerTollsSet { customer, mode, always_call: AlwaysCalled::default() }.into(),
+        CustomerTollFraudSet { customer, mode, always_call: AlwaysCalled::default() }.into(),
     ]
 }

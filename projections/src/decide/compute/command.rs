@@ -515,7 +515,7 @@ pub enum ComputeCommand {
     /// Changes how long calls are kept.
     KeepCalls(RetentionChange),
     /// Chooses what toll fraud leads to at a customer.
-    SetTolls(log_format::event::CustomerTollsSet),
+    SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
     ReadCalls(Vec<RecordedSystem>, bool),
     /// A command about the same work for many servers.
@@ -535,7 +535,7 @@ pub enum ComputeCommand {
     /// Sets the home country of the cluster or of a customer.
     SetHome(log_format::event::HomeCountrySet),
     /// Lets a server make all calls again, and takes the stopped destinations for usual.
-    AllowTolls(ServerId),
+    AllowTollCalls(ServerId),
 }
 
 impl ComputeCommand {

@@ -64,7 +64,7 @@ pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
 pub use servers::test_calls::{
     RecordedTestCall, TEST_CALL_RETRY, TestCalls, check_test_account, no_test_account_text,
 };
-pub use servers::tolls::TollGap;
+pub use servers::toll_fraud::TollGap;
 pub use sites::guards::dropped_settings;
 pub use sites::pairing::{DEFAULT_KEEP_DAYS, INVITATION_LASTS};
 pub use sites::points::{MAX_OFFERS, quota_text};

@@ -32,7 +32,7 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, TaskKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, ReachRule, CustomerDescribed, CustomerTollsSet, RecoveryPoint, Pool, PoolRef,
+    NetworkPolicy, NetworkServices, ReachRule, CustomerDescribed, CustomerTollFraudSet, RecoveryPoint, Pool, PoolRef,
     PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, ServerNetwork, ServerSpec,
 };
 use log_format::ids::{Epoch, HostId, TaskId, Level, RecoveryPointId, RunId, SecretId, ServerId};
@@ -369,7 +369,8 @@ pub struct Compute {
     /// What the cluster, under `None`, and each customer have chosen for their calls.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// What toll fraud leads to at each customer.
-    pub(super) tolls: BTreeMap<String, CustomerTollsSet>,
+    #[serde(rename = "tolls")]
+    pub(super) toll_fraud_settings: BTreeMap<String, CustomerTollFraudSet>,
     /// The home country of the cluster, under `None`, and of each customer.
     #[serde(default)]
     pub(super) homes: BTreeMap<Option<String>, log_format::event::Country>,

@@ -70,7 +70,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::CustomerListed
         | Kind::CustomerDelisted
         | Kind::CustomerCountriesSet
-        | Kind::CustomerTollsSet
+        | Kind::CustomerTollFraudSet
         | Kind::HomeCountrySet
         | Kind::CertificateNamesGiven
         | Kind::QuotasSet
@@ -222,7 +222,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::TestCallSet
         | Kind::TestCallMade
         | Kind::DiallingLearned
-        | Kind::TollsAllowed
+        | Kind::TollCallsAllowed
         | Kind::CallBaselineLearned => BackupRule::Not("it is about a lost server, and a restored one is another"),
         Kind::TaskStarted
         | Kind::TaskStepDone

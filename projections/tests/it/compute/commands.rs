@@ -436,7 +436,7 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::Purge(SERVER),
             ComputeCommand::Undelete(SERVER, Some(text("b"))),
             ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, SERVER),
-            ComputeCommand::SetTolls(Default::default()),
+            ComputeCommand::SetTollFraudSettings(Default::default()),
             ComputeCommand::Probed(Box::new(Probed {
                 claim: AddressClaim::Undelete(SERVER, None),
                 answers: Vec::new(),
@@ -449,7 +449,7 @@ fn commands() -> Vec<ComputeCommand> {
             }),
             ComputeCommand::TestCall(SERVER, TestCallCommand::Set(test_calls::account("199", "600"))),
             ComputeCommand::SetHome(Default::default()),
-            ComputeCommand::AllowTolls(SERVER),
+            ComputeCommand::AllowTollCalls(SERVER),
         ],
     ]
     .concat()

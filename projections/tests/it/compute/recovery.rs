@@ -156,7 +156,7 @@ fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> Comput
             message_days: Some(number.into()),
             ..RetentionChange::default()
         }),
-        12 => ComputeCommand::SetTolls(CustomerTollsSet {
+        12 => ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
             customer,
             mode: Some(RuleMode::Enforce),
             always_call: AlwaysCalled(Vec::new()),

@@ -119,8 +119,8 @@ fn protection(subject: Subject) -> Vec<Row> {
     let note = Text::new(b"office");
     vec![
         (
-            CustomerTollsSet { customer: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
-            |cluster, name| cluster.state().customer_tolls(name).is_some().to_string(),
+            CustomerTollFraudSet { customer: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
+            |cluster, name| cluster.state().toll_fraud_settings_of(name).is_some().to_string(),
         ),
         (HomeCountrySet { customer: Some(acme()), country: Country::read("DE") }.into(), |cluster, name| {
             format!("{:?}", cluster.state().home_of(Some(name)))
@@ -128,8 +128,8 @@ fn protection(subject: Subject) -> Vec<Row> {
         (DiallingLearned { subject: subject.clone(), dialling }.into(), |cluster, _| {
             format!("{:?}", cluster.state().dialling(cluster.server("a").id))
         }),
-        (TollsAllowed { subject: subject.clone(), tolls: vec![] }.into(), |cluster, _| {
-            cluster.state().tolls_allowed_at(cluster.server("a").id).to_string()
+        (TollCallsAllowed { subject: subject.clone(), destinations: vec![] }.into(), |cluster, _| {
+            cluster.state().toll_calls_allowed_at(cluster.server("a").id).to_string()
         }),
         (CallBaselineLearned { subject: subject.clone(), baseline }.into(), |cluster, _| {
             format!("{:?}", cluster.state().call_baseline(cluster.server("a").id))

@@ -51,9 +51,9 @@ commands! {
     "Certificate": Asked::Certificate(_) => DRAWN;
     "Describe": Asked::Customer(_, CustomerCommand::Describe(_)) => NO_SERVER;
     "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
-    "SetTolls": Asked::SetTolls(_) => NO_SERVER;
+    "SetTolls": Asked::SetTollFraudSettings(_) => NO_SERVER;
     "SetHome": Asked::SetHome(_) => NO_SERVER;
-    "AllowTolls": Asked::AllowTolls(_) => DRAWN;
+    "AllowTolls": Asked::AllowTollCalls(_) => DRAWN;
     "TestCall": Asked::TestCall(..) => NO_SERVER;
     "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;
     "Replicate": Asked::Replicate(_) => DRAWN;

@@ -222,7 +222,7 @@ impl World {
         if is_on && is_restricted && side == Side::Source {
             self.note_restriction((side, server.id), false);
             let line = format!("calls allow {}", server.profile.name);
-            return self.ask(side, &line, ComputeCommand::AllowTolls(server.id)).ok().map(drop);
+            return self.ask(side, &line, ComputeCommand::AllowTollCalls(server.id)).ok().map(drop);
         }
         let choice = if is_home {
             "home --home-country DE"

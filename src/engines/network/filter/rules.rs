@@ -325,7 +325,7 @@ fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
 }
 
 fn template_lines() -> impl Iterator<Item = &'static str> {
-    [TEMPLATE, trunks::TEMPLATE, trunks::TOLLS, inbound::VISITS, inbound::TEMPLATE]
+    [TEMPLATE, trunks::TEMPLATE, trunks::TOLL_FRAUD_RULES, inbound::VISITS, inbound::TEMPLATE]
         .into_iter()
         .flat_map(str::lines)
 }

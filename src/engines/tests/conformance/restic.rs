@@ -47,7 +47,7 @@ fn folder(host: &Host) -> RepositoryAccess {
 
 fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
     Box::new(Manifest {
-        tolls: Vec::new(),
+        toll_options: Vec::new(),
         trunk_prefixes: Vec::new(),
         outside: None,
         certificate_names: Vec::new(),

@@ -20,7 +20,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::monitor::has_come_live;
-use super::tolls::{self, TollWork};
+use super::toll_fraud::{self, TollWork};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::calls::{Step, RecordingSettings};
@@ -53,7 +53,7 @@ pub(crate) struct CallTask {
     informed: BTreeSet<IpAddr>,
     audio_problem: Option<String>,
     store_problem: Option<String>,
-    tolls: TollWork,
+    toll_fraud: TollWork,
 }
 
 impl BackgroundTask for CallTask {
@@ -86,12 +86,12 @@ impl BackgroundTask for CallTask {
         let settings = {
             let (views, now) = (host.views(), host.clocks.now().wall);
             Vec::from_iter(
-                step.systems.keys().filter_map(|system| Some((*system, tolls::policy(&views, *system, now)?))),
+                step.systems.keys().filter_map(|system| Some((*system, toll_fraud::policy(&views, *system, now)?))),
             )
         };
         let writing = spawn_blocking(move || {
             let written = sensors.calls.step(step);
-            let actions = sensors.calls.judge_tolls(settings);
+            let actions = sensors.calls.detect_toll_fraud(settings);
             if expires || !matches!(written, Ok(false)) {
                 (tidy(&host, &sensors, expires).and(written), actions)
             } else {
@@ -99,7 +99,7 @@ impl BackgroundTask for CallTask {
             }
         });
         let (written, actions) = writing.await.unwrap_or((Ok(false), Vec::new()));
-        self.tolls.act(&self.host, &self.engines, actions);
+        self.toll_fraud.act(&self.host, &self.engines, actions);
         match written {
             Ok(false) => {}
             Ok(true) => self.store_problem = None,
@@ -109,7 +109,7 @@ impl BackgroundTask for CallTask {
         }
         let (next, problem) = (
             Next::After(STEP),
-            self.tolls.problem().or(self.store_problem.clone()).or(self.audio_problem.clone()),
+            self.toll_fraud.problem().or(self.store_problem.clone()).or(self.audio_problem.clone()),
         );
         problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
@@ -131,7 +131,7 @@ impl CallTask {
             informed,
             audio_problem,
             store_problem,
-            tolls: TollWork::default(),
+            toll_fraud: TollWork::default(),
         }
     }
 

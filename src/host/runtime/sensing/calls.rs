@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 
 use api_types::compute::{Blame, CallRecord, FailingAccount};
-use calls::{Folder, PendingRecords, Ledger, Search, Store, Streak, TollActions, TollPolicy, Tolls, Trend};
+use calls::{Folder, PendingRecords, Ledger, Search, Store, Streak, TollActions, TollPolicy, TollFraudDetector, Trend};
 use engine_protocol::audio::ServerAudio;
 use log_format::event::CallRetention;
 use log_format::time::Timestamp;
@@ -79,7 +79,7 @@ pub(crate) struct Recording {
     pub(crate) trend: Trend,
     /// The revision of its stored calls that the trend has counted.
     counted_revision: u64,
-    tolls: Tolls,
+    toll_fraud: TollFraudDetector,
     skipped: u64,
 }
 
@@ -163,14 +163,14 @@ impl CallRecords {
     }
 
     /// Looks for toll fraud in the open calls of these systems.
-    pub(crate) fn judge_tolls(
+    pub(crate) fn detect_toll_fraud(
         &self,
         settings: Vec<(RecordedSystem, TollPolicy)>,
     ) -> Vec<(RecordedSystem, TollActions)> {
         let recordings = &mut *self.recordings();
         let judge = |(system, settings)| {
             let own = recordings.systems.get_mut(&system)?;
-            Some((system, own.tolls.step(&mut own.ledger, &settings, recordings.now)))
+            Some((system, own.toll_fraud.step(&mut own.ledger, &settings, recordings.now)))
         };
         settings.into_iter().filter_map(judge).collect()
     }
@@ -261,7 +261,7 @@ impl Recordings {
                 ledger: Ledger::default(),
                 trend: Trend::default(),
                 counted_revision: 0,
-                tolls: Tolls::default(),
+                toll_fraud: TollFraudDetector::default(),
                 skipped: 0,
             });
         }

@@ -2,7 +2,7 @@
 
 use api_types::compute::{CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings};
 use http::StatusCode;
-use log_format::event::{CallRetention, HomeCountrySet, CustomerTollsSet, RuleMode};
+use log_format::event::{CallRetention, HomeCountrySet, CustomerTollFraudSet, RuleMode};
 use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, plain_name};
 use warp::reply::Response;
 
@@ -49,29 +49,29 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// The partition in the path, with its choice.
-fn tolls(call: &Call) -> Result<(String, TollSettings), ApiError> {
+fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> {
     let (customer, views) = (shown(call)?.customer.unwrap_or_default(), call.app.ports.reads.views());
-    let own = views.compute.customer_tolls(&customer).cloned().unwrap_or_default();
+    let own = views.compute.toll_fraud_settings_of(&customer).cloned().unwrap_or_default();
     let always_call = own.always_call.0.iter().map(ToString::to_string).collect();
     Ok((customer, TollSettings { mode: own.mode.map(|mode| mode.name().into()), always_call }))
 }
 
-pub(super) async fn show_tolls(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call).await?.json(&tolls(&call)?.1)
+pub(super) async fn show_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
+    crate::routes::users::present(&mut call).await?.json(&toll_fraud_settings(&call)?.1)
 }
 
-pub(super) async fn set_tolls(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn set_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
     let PutTollSettings { mode, always_call } = call.json().await?;
     let mode =
         mode.map(|typed| parse_choice("mode", typed.as_str(), &RuleMode::ALL, RuleMode::name)).transpose()?;
     call.catch_up_with_log().await;
-    let set = CustomerTollsSet {
-        customer: tolls(&call)?.0,
+    let set = CustomerTollFraudSet {
+        customer: toll_fraud_settings(&call)?.0,
         mode,
         always_call: parse_always_called(&always_call)?,
     };
-    call.submit(CommandBody::compute(ComputeCommand::SetTolls(set))).await?;
-    respond::json(StatusCode::OK, &tolls(&call)?.1)
+    call.submit(CommandBody::compute(ComputeCommand::SetTollFraudSettings(set))).await?;
+    respond::json(StatusCode::OK, &toll_fraud_settings(&call)?.1)
 }
 
 fn home(call: &Call) -> Result<Home, ApiError> {
@@ -95,5 +95,5 @@ pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
 
 pub(super) async fn allow_calls(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::AllowTolls(id)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::AllowTollCalls(id)).await
 }

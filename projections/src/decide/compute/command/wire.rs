@@ -130,12 +130,12 @@ pub(super) enum WireCommand {
     Purge(ServerId),
     Undelete(ServerId, Option<String>),
     LeaveBehind(PoolRef, ServerId),
-    SetTolls(log_format::event::CustomerTollsSet),
+    SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
     TestCall(ServerId, super::TestCallCommand),
     SetHome(log_format::event::HomeCountrySet),
-    AllowTolls(ServerId),
+    AllowTollCalls(ServerId),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -177,8 +177,8 @@ macro_rules! convert {
             Undrain(a, b), Remote(a), RemoteReport(a), Customer(a, b), OfferNetwork(a), MoveLive(a, b),
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
-            Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
-            Probed(a), ChangeDataset(a), TestCall(a, b), SetHome(a), AllowTolls(a),
+            Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTollFraudSettings(a),
+            Probed(a), ChangeDataset(a), TestCall(a, b), SetHome(a), AllowTollCalls(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

@@ -131,7 +131,7 @@ impl Compute {
             self.descriptions.remove(customer);
             self.certificates.forget_customer(customer);
             self.call_records.remove(&Some(customer.clone()));
-            self.tolls.remove(customer);
+            self.toll_fraud_settings.remove(customer);
             self.homes.remove(&Some(customer.clone()));
             self.abandoned.retain(|_, (_, spec)| spec.customer != *customer);
             self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != customer));

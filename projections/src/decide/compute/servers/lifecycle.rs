@@ -301,7 +301,7 @@ impl<'a> Rules<'a> {
         self.require_memory(server.place.host, after.memory_bytes, before.memory_bytes)?;
         let imposed = self.limits_imposed_event((id, &before.customer), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
-        self.settle_tolls(server, &mut after)?;
+        self.complete_toll_options(server, &mut after)?;
         if Requirements::of(&after).cpu_model != Requirements::of(&before).cpu_model {
             self.require_cpu_model(server.place.host, Requirements::of(&after).cpu_model)?;
         }

@@ -19,5 +19,5 @@ pub(super) mod service;
 pub(super) mod shared;
 pub(super) mod spread;
 pub(super) mod test_calls;
-pub(super) mod tolls;
+pub(super) mod toll_fraud;
 pub(super) mod trunks;

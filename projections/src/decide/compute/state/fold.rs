@@ -239,10 +239,10 @@ impl Compute {
             ComputeEvent::CallBaselineLearned(learned) => self.apply_baseline(learned),
             ComputeEvent::TestCallSet(set) => self.apply_test_call_set(set, at),
             ComputeEvent::TestCallMade(made) => self.apply_test_call_made(made, at),
-            ComputeEvent::CustomerTollsSet(set) => self.apply_customer_tolls(set),
+            ComputeEvent::CustomerTollFraudSet(set) => self.apply_toll_fraud_settings(set),
             ComputeEvent::DiallingLearned(learned) => self.apply_dialling(learned),
             ComputeEvent::HomeCountrySet(set) => self.apply_home(set),
-            ComputeEvent::TollsAllowed(allowed) => self.apply_tolls_allowed(allowed, at),
+            ComputeEvent::TollCallsAllowed(allowed) => self.apply_toll_calls_allowed(allowed, at),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkReachSet(set) => {
                 self.reaches.insert(set.name.to_ascii_lowercase(), set.reaches.clone());

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use log_format::event::{
     CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, TaskKind, KeptUser, NetworkFence,
-    NetworkPolicy, NetworkServices, CustomerDescribed, CustomerKept, CustomerTollsSet, CustomerUndeleted,
+    NetworkPolicy, NetworkServices, CustomerDescribed, CustomerKept, CustomerTollFraudSet, CustomerUndeleted,
     RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, ServerKept, ServerNetwork, ServerUndeleted,
 };
 use log_format::ids::{Epoch, ImageId, RecoveryPointId, ServerId};
@@ -85,7 +85,8 @@ struct Settings {
     limits: Option<Limits>,
     description: Option<CustomerDescribed>,
     call_records: Option<CallRecordsSet>,
-    tolls: Option<CustomerTollsSet>,
+    #[serde(rename = "tolls")]
+    toll_fraud_settings: Option<CustomerTollFraudSet>,
     #[serde(default)]
     home: Option<log_format::event::Country>,
     lists: CustomerLists,
@@ -305,7 +306,7 @@ impl Compute {
                 limits: self.customer_limits.of_customers.get(name).cloned(),
                 description: self.descriptions.get(name).cloned(),
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
-                tolls: self.tolls.get(name).cloned(),
+                toll_fraud_settings: self.toll_fraud_settings.get(name).cloned(),
                 home: self.home_of(Some(name)),
                 lists: self.lists.by_customer.get(name).cloned().unwrap_or_default(),
                 offered: offered.map(|(network, _)| network.clone()).collect(),
@@ -394,7 +395,7 @@ impl Compute {
         let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
         (customer.stage, customer.customer) = (CustomerStage::Returning, name.clone());
         let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
-        let Settings { quotas, limits, description, call_records, tolls, home, lists, offered, open, grants } =
+        let Settings { quotas, limits, description, call_records, toll_fraud_settings, home, lists, offered, open, grants } =
             settings;
         if let Some(grants) = grants {
             self.grant_again(name, grants);
@@ -406,8 +407,8 @@ impl Compute {
         self.descriptions.extend(description.map(|own| (name.clone(), own)));
         let call_records = call_records.map(|own| CallRecordsSet { customer: Some(name.clone()), ..own });
         self.call_records.extend(call_records.map(|own| (Some(name.clone()), own)));
-        self.tolls
-            .extend(tolls.map(|own| (name.clone(), CustomerTollsSet { customer: name.clone(), ..own })));
+        self.toll_fraud_settings
+            .extend(toll_fraud_settings.map(|own| (name.clone(), CustomerTollFraudSet { customer: name.clone(), ..own })));
         self.homes.extend(home.map(|country| (Some(name.clone()), country)));
         self.lists.give_back(name, lists);
         // Another customer's network may have got one of these names.

@@ -43,8 +43,8 @@ pub(in crate::decide::compute) struct ServiceFacts {
     #[serde(default)]
     pub(in crate::decide::compute) dialling: log_format::event::Dialling,
     /// When a user has last found its stopped calls legitimate.
-    #[serde(default)]
-    pub(in crate::decide::compute) tolls_allowed_at: Timestamp,
+    #[serde(rename = "tolls_allowed_at", default)]
+    pub(in crate::decide::compute) toll_calls_allowed_at: Timestamp,
     #[serde(default)]
     pub(in crate::decide::compute) test_calls: TestCalls,
 }

@@ -21,8 +21,8 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::CallsStopped,
-        |fixture| _ = super::super::tolls::stop_somalia(&mut fixture.cluster),
-        |fixture| _ = fixture.cluster.grant(ComputeCommand::AllowTolls(fixture.cluster.server("pbx").id)),
+        |fixture| _ = super::super::toll_fraud::stop_somalia(&mut fixture.cluster),
+        |fixture| _ = fixture.cluster.grant(ComputeCommand::AllowTollCalls(fixture.cluster.server("pbx").id)),
     ),
     (AlertKind::NumbersUnreadable, |fixture| count_unreadable(fixture, 12), |fixture| count_unreadable(fixture, 0)),
     (

@@ -10,7 +10,7 @@ use ipnet::IpNet;
 use super::super::settings::{FilteredNic, Settings, TollPrefix};
 
 pub(super) const TEMPLATE: &str = include_str!("../trunks.nft");
-pub(super) const TOLLS: &str = include_str!("../tolls.nft");
+pub(super) const TOLL_FRAUD_RULES: &str = include_str!("../tolls.nft");
 
 /// How an INVITE to a number begins, and the bit of its datagram at which the number does.
 const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
@@ -61,7 +61,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         IpAddr::V4(own) => format!("ip saddr {own} ip saddr set ip daddr ip daddr set {own} udp checksum set 0"),
         IpAddr::V6(own) => format!("ip6 saddr {own} ip6 saddr set ip6 daddr ip6 daddr set {own}"),
     } + " fwd to \"$PORT\"";
-    TOLLS
+    TOLL_FRAUD_RULES
         .replace("$STATUS", &HEXLOWER.encode(REFUSAL))
         .replace("$CARD", &nic.mac.to_string())
         .replace("$BACK", &Vec::from_iter(nic.addresses.iter().map(back)).join("\n"))

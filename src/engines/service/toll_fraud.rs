@@ -16,7 +16,7 @@ const HOOK: Hook = Hook { name: "trunk hook", path: "/etc/palisade/trunk-hook" }
 
 impl Service {
     /// A part that fails does not keep the others from being done.
-    pub(super) fn end_tolls(
+    pub(super) fn end_toll_calls(
         &self,
         server: ServerId,
         definition: &RunConfig,

@@ -47,7 +47,7 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
                 home: server.profile.home_country().or_else(|| compute.home_of(Some(&server.profile.customer))),
                 prefixes: server.profile.trunk_prefixes().to_vec(),
                 dialling: compute.dialling(id).cloned().unwrap_or_default(),
-                dismissed_at: compute.tolls_allowed_at(id),
+                dismissed_at: compute.toll_calls_allowed_at(id),
                 always: compute.always_called(&server.profile),
                 baseline: compute.call_baseline(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
@@ -108,7 +108,7 @@ impl TollWork {
             let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else { return false };
             if request.is_none() && *orders != TollOrders::default() {
                 let definition = run_config(&views.compute, &server.profile, &server.place.pool);
-                let asked = EngineRequest::Tolls(*id, definition, Box::new(std::mem::take(orders)));
+                let asked = EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
                 *request = Some(tokio::spawn(order(engines.clone(), server.profile.name.clone(), asked)));
             }
             request.is_some()

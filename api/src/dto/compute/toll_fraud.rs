@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api_types::compute::{OpenToFraud, ServerTolls};
+use api_types::compute::{OpenToFraud, TollFraudProtection};
 use log_format::event::Trunks;
 use projections::decide::{TollGap, Server};
 
@@ -13,13 +13,13 @@ impl ComputeView<'_> {
         self.compute.toll_gap(server, self.hosting.views.settings.current())
     }
 
-    pub(super) fn tolls(self, server: &Server) -> ServerTolls {
+    pub(super) fn toll_fraud(self, server: &Server) -> TollFraudProtection {
         let gap = self.toll_gap(server);
         let stop = server.profile.toll_stop();
         let set = server.profile.trunk_prefixes();
         let mut learned_prefixes = self.compute.trunk_prefixes(server);
         learned_prefixes.retain(|prefix| !set.contains(prefix));
-        ServerTolls {
+        TollFraudProtection {
             gap: gap.map(|gap| gap.name().into()),
             detail: gap.map(|gap| gap.reason().to_owned()),
             home_source: self.compute.home(server).map(|(_, source)| source.name().into()),

@@ -54,10 +54,10 @@ impl Display for Toll {
 
 impl Toll {
     /// The first few of these destinations, as part of a sentence.
-    pub fn describe(tolls: &[Self]) -> String {
+    pub fn describe(destinations: &[Self]) -> String {
         const NAMED: usize = 4;
-        let names = Vec::from_iter(tolls.iter().take(NAMED).map(ToString::to_string)).join(", ");
-        if tolls.len() <= NAMED { names } else { format!("{names} and {} more", tolls.len() - NAMED) }
+        let names = Vec::from_iter(destinations.iter().take(NAMED).map(ToString::to_string)).join(", ");
+        if destinations.len() <= NAMED { names } else { format!("{names} and {} more", destinations.len() - NAMED) }
     }
 }
 
@@ -175,17 +175,18 @@ impl HomeCountrySet {
 
 /// A user has found a server's stopped calls legitimate. Their destinations are usual from now on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TollsAllowed {
+pub struct TollCallsAllowed {
     /// The virtual server.
     pub subject: Subject,
     /// The destinations.
-    pub tolls: Vec<Toll>,
+    #[serde(rename = "tolls")]
+    pub destinations: Vec<Toll>,
 }
 
-impl TollsAllowed {
+impl TollCallsAllowed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        out.strings("destinations", &Vec::from_iter(self.tolls.iter().map(ToString::to_string)));
+        out.strings("destinations", &Vec::from_iter(self.destinations.iter().map(ToString::to_string)));
     }
 }
 
@@ -256,7 +257,7 @@ impl CallBaselineLearned {
 /// The provider has chosen what toll fraud leads to at a customer.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "PartitionTollsSet")]
-pub struct CustomerTollsSet {
+pub struct CustomerTollFraudSet {
     /// The customer.
     #[serde(rename = "partition")]
     pub customer: String,
@@ -266,7 +267,7 @@ pub struct CustomerTollsSet {
     pub always_call: AlwaysCalled,
 }
 
-impl CustomerTollsSet {
+impl CustomerTollFraudSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("partition", &self.customer);
         out.word("mode", self.mode.map_or("cluster", RuleMode::name));

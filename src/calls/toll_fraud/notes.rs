@@ -8,7 +8,7 @@ use log_format::event::{AttackKind, NoteKind, NoteObserved, Rule, Text, Toll};
 use log_format::time::Timestamp;
 
 use super::baseline::{DAY, Excess, HOUR};
-use super::{Origin, TollCall, TollPolicy, Tolls};
+use super::{Origin, TollCall, TollPolicy, TollFraudDetector};
 
 /// The first and the longest pause between two notes about one fraud.
 const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
@@ -25,7 +25,7 @@ pub(super) struct ReportedFraud {
     said: (usize, &'static str),
 }
 
-impl Tolls {
+impl TollFraudDetector {
     /// The note that begins a fraud, or says what has become of it.
     pub(super) fn report(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
         let is_stuck = self.calls.values().any(|call| self.is_to_end(call, policy) && call.cannot_be_ended());
@@ -81,8 +81,8 @@ fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
 
 /// It has no dialled number, since it enters the log.
 fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
-    let tolls = ranked(calls.iter().map(|call| call.charge.toll));
-    let names = Toll::describe(&tolls);
+    let destinations = ranked(calls.iter().map(|call| call.charge.toll));
+    let names = Toll::describe(&destinations);
     let minutes = calls.iter().map(|call| call.charge.seconds(DAY, now)).sum::<u64>().div_ceil(60);
     let plural = |count: u64| if count == 1 { "" } else { "s" };
     let count = calls.len() as u64;

@@ -66,18 +66,18 @@ fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation(
 fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
     let mut cluster = Cluster::new();
     let id = cluster.server("pbx").id;
-    cluster.refuse(ComputeCommand::AllowTolls(id), "nothing_stopped", "pbx");
+    cluster.refuse(ComputeCommand::AllowTollCalls(id), "nothing_stopped", "pbx");
     assert!(stop_somalia(&mut cluster));
     let options = run_config(cluster.state(), &cluster.server("pbx").profile, "main").options;
-    let told = options.iter().filter(|option| option.is_about_tolls()).map(ToString::to_string);
+    let told = options.iter().filter(|option| option.is_about_toll_fraud()).map(ToString::to_string);
     assert_eq!(Vec::from_iter(told), ["DE", "77#", "+252 SO and other new costly destinations"]);
     let manifests = Manifests { compute: cluster.state(), cluster: Default::default() };
     assert_eq!(manifests.of_server(cluster.server("pbx")).spec().toll_stop(), None);
 
     assert!(report_stop(&mut cluster, TollStop { spared: None, ..somalia() }));
     assert!(!report_stop(&mut cluster, somalia()), "a late report does not widen it again");
-    cluster.grant(ComputeCommand::AllowTolls(id));
-    assert!(!cluster.server("pbx").profile.stops_tolls());
+    cluster.grant(ComputeCommand::AllowTollCalls(id));
+    assert!(!cluster.server("pbx").profile.stops_toll_fraud());
     let usual = &cluster.state().call_baseline(id).unwrap().usual;
     assert_eq!(Vec::from_iter(usual.iter().map(|usual| usual.toll)), somalia().burst);
     assert!(!report_stop(&mut cluster, somalia()), "nor does it undo the user's word");
@@ -86,7 +86,7 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
 #[test]
 fn observe_stops_no_burst() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::SetTolls(CustomerTollsSet {
+    cluster.grant(ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
         customer: "system".to_owned(),
         mode: Some(RuleMode::Observe),
         ..Default::default()
@@ -102,7 +102,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     assert!(home(&mut cluster).unwrap_err().to_string().contains("--home-country"));
     let (customer, always_call) = ("system".to_owned(), AlwaysCalled(Vec::from_iter(Country::read("FR"))));
     let choose = |mode| {
-        ComputeCommand::SetTolls(CustomerTollsSet {
+        ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
             customer: customer.clone(),
             mode,
             always_call: always_call.clone(),
@@ -121,12 +121,12 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
 
     let told = |cluster: &Cluster| {
         let options = run_config(cluster.state(), &cluster.server("pbx").profile, "main").options;
-        Vec::from_iter(options.iter().filter(|option| option.is_about_tolls()).map(ToString::to_string))
+        Vec::from_iter(options.iter().filter(|option| option.is_about_toll_fraud()).map(ToString::to_string))
     };
     assert_eq!(told(&cluster), ["true", "DE", "FR"]);
     let manifest =
         Manifests { compute: cluster.state(), cluster: Default::default() }.of_server(cluster.server("pbx"));
-    assert!(!manifest.options.iter().any(ServerOption::is_about_tolls) && manifest.spec().is_home_only());
+    assert!(!manifest.options.iter().any(ServerOption::is_about_toll_fraud) && manifest.spec().is_home_only());
     cluster.grant(set_option(id, ServerOption::Trunks(Trunks::On)));
     assert_eq!(told(&cluster), [""; 0]);
 }
@@ -136,7 +136,7 @@ fn under_enforce_a_customer_can_restrict_his_server_and_not_open_it() {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
     let (id, mode) = (cluster.create(new_in("acme", "a")), Some(RuleMode::Enforce));
-    cluster.grant(ComputeCommand::SetTolls(CustomerTollsSet {
+    cluster.grant(ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
         customer: "acme".to_owned(),
         mode,
         ..Default::default()

@@ -16,7 +16,7 @@ pub(super) fn at(seconds: u64) -> Timestamp {
 #[derive(Default)]
 pub(super) struct System {
     pub(super) ledger: Ledger,
-    pub(super) tolls: Tolls,
+    pub(super) toll_fraud: TollFraudDetector,
     pub(super) policy: TollPolicy,
     pub(super) now: u64,
     pub(super) own_number: &'static str,
@@ -77,7 +77,7 @@ impl System {
 
     pub(super) fn wait(&mut self, seconds: u64) -> TollActions {
         self.now += seconds;
-        let actions = self.tolls.step(&mut self.ledger, &self.policy, at(self.now));
+        let actions = self.toll_fraud.step(&mut self.ledger, &self.policy, at(self.now));
         self.events += usize::from(actions.baseline.is_some()) + usize::from(actions.dialling.is_some());
         actions.baseline.iter().for_each(|baseline| self.policy.baseline.clone_from(baseline));
         actions.dialling.iter().for_each(|dialling| self.policy.dialling.clone_from(dialling));
@@ -86,7 +86,7 @@ impl System {
     }
 
     pub(super) fn is_closed(&self, number: &str) -> bool {
-        matches!(self.tolls.reader.read(number, "", CARRIER.into()), Reading::Costly(costly) if self.policy.closed().has(costly.toll))
+        matches!(self.toll_fraud.reader.read(number, "", CARRIER.into()), Reading::Costly(costly) if self.policy.closed().has(costly.toll))
     }
 
     /// Makes the calls that are not closed, and counts them.

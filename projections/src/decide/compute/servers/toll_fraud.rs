@@ -2,7 +2,7 @@
 
 use log_format::event::{
     AlwaysCalled, CallBaseline, CallBaselineLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
-    CustomerTollsSet, Privilege, Rule, RuleMode, TollStop, TollsAllowed, TrunkPrefixes, Trunks, UsualToll,
+    CustomerTollFraudSet, Privilege, Rule, RuleMode, TollStop, TollCallsAllowed, TrunkPrefixes, Trunks, UsualToll,
     ServerChanged, ServerOption, ServerSpec,
 };
 use log_format::ids::ServerId;
@@ -59,21 +59,21 @@ impl TollGap {
 
 impl Compute {
     /// What the provider has chosen for a customer.
-    pub fn customer_tolls(&self, customer: &str) -> Option<&CustomerTollsSet> {
-        self.tolls.get(customer)
+    pub fn toll_fraud_settings_of(&self, customer: &str) -> Option<&CustomerTollFraudSet> {
+        self.toll_fraud_settings.get(customer)
     }
 
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
     pub fn fraud_mode(&self, spec: &ServerSpec, settings: &Settings) -> RuleMode {
         let own =
             spec.rules.modes.iter().find(|(rule, _)| *rule == Rule::AccountFraud).map(|(_, mode)| *mode);
-        own.or_else(|| self.customer_tolls(&spec.customer)?.mode)
+        own.or_else(|| self.toll_fraud_settings_of(&spec.customer)?.mode)
             .unwrap_or(settings.mode_of(Rule::AccountFraud))
     }
 
     /// The countries of a server and of its customer, sorted.
     pub fn always_called(&self, spec: &ServerSpec) -> Vec<Country> {
-        let of_customer = self.customer_tolls(&spec.customer).map_or(&[][..], |own| &own.always_call.0);
+        let of_customer = self.toll_fraud_settings_of(&spec.customer).map_or(&[][..], |own| &own.always_call.0);
         let mut all = [spec.always_call(), of_customer].concat();
         all.sort();
         all.dedup();
@@ -91,8 +91,8 @@ impl Compute {
     }
 
     /// When a user has last found a server's stopped calls legitimate.
-    pub fn tolls_allowed_at(&self, server: ServerId) -> Timestamp {
-        self.service_facts.get(&server).map(|facts| facts.tolls_allowed_at).unwrap_or_default()
+    pub fn toll_calls_allowed_at(&self, server: ServerId) -> Timestamp {
+        self.service_facts.get(&server).map(|facts| facts.toll_calls_allowed_at).unwrap_or_default()
     }
 
     /// `None` if a burst of the server's calls would be stopped.
@@ -112,7 +112,7 @@ impl Compute {
     /// What the filter of a server's port needs in order to stop calls; nothing while it stops
     /// none.
     pub fn toll_options(&self, spec: &ServerSpec) -> Vec<ServerOption> {
-        if !spec.stops_tolls() {
+        if !spec.stops_toll_fraud() {
             return Vec::new();
         }
         let server = self.servers().find(|server| server.profile.name == spec.name);
@@ -145,17 +145,17 @@ impl Compute {
         self.service_facts.entry(learned.subject.id).or_default().baseline = Some(learned.baseline.clone());
     }
 
-    pub(in crate::decide::compute) fn apply_customer_tolls(&mut self, set: &CustomerTollsSet) {
-        self.tolls.insert(set.customer.clone(), set.clone());
+    pub(in crate::decide::compute) fn apply_toll_fraud_settings(&mut self, set: &CustomerTollFraudSet) {
+        self.toll_fraud_settings.insert(set.customer.clone(), set.clone());
         self.renew_toll_filters(|server| server.profile.customer == set.customer);
     }
 
-    pub(in crate::decide::compute) fn apply_tolls_allowed(&mut self, allowed: &TollsAllowed, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_toll_calls_allowed(&mut self, allowed: &TollCallsAllowed, at: Timestamp) {
         let facts = self.service_facts.entry(allowed.subject.id).or_default();
-        facts.tolls_allowed_at = at;
+        facts.toll_calls_allowed_at = at;
         let baseline = facts.baseline.get_or_insert_default();
-        baseline.usual.retain(|usual| !allowed.tolls.contains(&usual.toll));
-        baseline.usual.extend(allowed.tolls.iter().map(|toll| UsualToll { toll: *toll, at }));
+        baseline.usual.retain(|usual| !allowed.destinations.contains(&usual.toll));
+        baseline.usual.extend(allowed.destinations.iter().map(|toll| UsualToll { toll: *toll, at }));
         baseline.usual.sort_by_key(|usual| std::cmp::Reverse(usual.at));
         baseline.usual.truncate(CallBaseline::MAX_USUAL);
         baseline.usual.sort_by_key(|usual| usual.toll);
@@ -165,7 +165,7 @@ impl Compute {
 
     /// Has the hosts write the filters of these servers again, as far as they stop calls.
     pub(super) fn renew_toll_filters(&mut self, is_concerned: impl Fn(&Server) -> bool) {
-        let is_due = |server: &&Server| server.is_on && server.profile.stops_tolls() && is_concerned(server);
+        let is_due = |server: &&Server| server.is_on && server.profile.stops_toll_fraud() && is_concerned(server);
         for id in Vec::from_iter(self.servers().filter(is_due).map(|server| server.id)) {
             self.change_desired_state(id, |server| server.is_outdated = true);
         }
@@ -196,7 +196,7 @@ impl Rules<'_> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();
         let narrows = before.is_some_and(|before| stop == TollStop { spared: None, ..before.clone() });
-        let is_new = before.map_or(self.compute.tolls_allowed_at(id), |before| before.since) < stop.since;
+        let is_new = before.map_or(self.compute.toll_calls_allowed_at(id), |before| before.since) < stop.since;
         let is_open = server.profile.trunks() == Trunks::On;
         let gap = self.compute.toll_gap(server, &self.model.settings);
         // A restricted server needs no confirmation, and its filter learns the forms of the burst.
@@ -208,26 +208,26 @@ impl Rules<'_> {
         Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
-    pub(in crate::decide::compute) fn allow_tolls(&self, id: ServerId) -> Decided {
+    pub(in crate::decide::compute) fn allow_toll_calls(&self, id: ServerId) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
         let before = server.profile.clone();
-        if !before.stops_tolls() {
+        if !before.stops_toll_fraud() {
             let text = format!("no destination is stopped at {}", before.name);
             return Err(Refused::Conflict("nothing_stopped", text));
         }
         let mut after = before.clone();
         after.set(ServerOption::HomeOnly(false));
         after.set(ServerOption::TollStop(TollStop::default()));
-        self.settle_tolls(server, &mut after)?;
-        let tolls = before.toll_stop().map(|stop| stop.burst.clone()).unwrap_or_default();
+        self.complete_toll_options(server, &mut after)?;
+        let destinations = before.toll_stop().map(|stop| stop.burst.clone()).unwrap_or_default();
         Ok(vec![
-            TollsAllowed { subject: server.subject(), tolls }.into(),
+            TollCallsAllowed { subject: server.subject(), destinations }.into(),
             ServerChanged { server: id, before, after, is_live: false }.into(),
         ])
     }
 
     /// Completes a change of a server. Under `enforce`, only the provider lets it call more.
-    pub(super) fn settle_tolls(&self, server: &Server, after: &mut ServerSpec) -> Result<(), Refused> {
+    pub(super) fn complete_toll_options(&self, server: &Server, after: &mut ServerSpec) -> Result<(), Refused> {
         let before = &server.profile;
         // The home goes into the settings, so that a copy in another cluster has the same one.
         if after.is_home_only() && after.home_country().is_none() {
@@ -256,7 +256,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn set_customer_tolls(&self, mut set: CustomerTollsSet) -> Decided {
+    pub(in crate::decide::compute) fn set_toll_fraud_settings(&self, mut set: CustomerTollFraudSet) -> Decided {
         self.rights.require(Privilege::SettingsEdit)?;
         self.require_all_customers()?;
         self.check_customer(&set.customer)?;
@@ -267,6 +267,6 @@ impl Rules<'_> {
             let advice = format!("are too many; name up to {}", AlwaysCalled::MAX);
             return Err(Refused::invalid("always_call", &given, advice));
         }
-        Ok(Vec::from_iter((self.compute.customer_tolls(&set.customer) != Some(&set)).then(|| set.into())))
+        Ok(Vec::from_iter((self.compute.toll_fraud_settings_of(&set.customer) != Some(&set)).then(|| set.into())))
     }
 }

@@ -126,7 +126,7 @@ struct TollCall {
 
 /// The foreign and premium calls of one telephone system.
 #[derive(Default)]
-pub struct Tolls {
+pub struct TollFraudDetector {
     reader: Reader,
     /// The plan that has read `calls`.
     version: u32,
@@ -150,7 +150,7 @@ pub struct Tolls {
     spared: (BTreeSet<String>, Timestamp),
 }
 
-impl Tolls {
+impl TollFraudDetector {
     /// Follows the open calls of the system.
     pub fn step(&mut self, ledger: &mut Ledger, policy: &TollPolicy, now: Timestamp) -> TollActions {
         let mut actions = TollActions::default();
