@@ -140,8 +140,8 @@ fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, (version, 
         .labelled("version", version, 1);
     to.family(Gauge, "process_start_time_seconds", "When the process started, in seconds since 1970.")
         .value(monitoring.started.nanos() / 1_000_000_000);
-    if let Some(own) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
-        host(&mut to, own);
+    if let Some(view) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
+        host(&mut to, view);
     }
     to.family(Gauge, "palisade_alerts", "The number of host problems that cluster status lists.")
         .value(cluster.dangers().len());
@@ -248,7 +248,7 @@ fn drop_delays(to: &mut Exposition, delays: &DropDelays) {
 fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     use Kind::Gauge;
     let own = cluster.hosts.iter().find(|host| host.id == cluster.this);
-    let enforced = own.and_then(|own| own.status.as_ref()).map(|status| status.enforced).unwrap_or_default();
+    let enforced = own.and_then(|view| view.status.as_ref()).map(|status| status.enforced).unwrap_or_default();
     to.family(
         Gauge,
         "palisade_log_index",

@@ -52,7 +52,7 @@ impl RowOrderCache {
     ) -> Result<Pages, ApiError> {
         let mut row_orders = lock(&self.0);
         let position = as_of
-            .and_then(|as_of| row_orders.iter().rposition(|own| own.list == list && own.as_of.contains(&as_of)));
+            .and_then(|as_of| row_orders.iter().rposition(|request| request.list == list && request.as_of.contains(&as_of)));
         let order = position.and_then(|position| row_orders.remove(position));
         let held = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
         row_orders.extend(order);
@@ -69,9 +69,9 @@ impl RowOrderCache {
         let last = row_orders
             .iter()
             .enumerate()
-            .filter(|(_, own)| own.list == list)
-            .max_by_key(|(_, own)| *own.as_of.end());
-        let same = last.filter(|(_, own)| *own.rows == *rows).map(|(position, _)| position);
+            .filter(|(_, request)| request.list == list)
+            .max_by_key(|(_, request)| *request.as_of.end());
+        let same = last.filter(|(_, request)| *request.rows == *rows).map(|(position, _)| position);
         let order = match same.and_then(|position| row_orders.remove(position)) {
             Some(same) => {
                 CachedRowOrder { as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()), ..same }
@@ -79,7 +79,7 @@ impl RowOrderCache {
             None => CachedRowOrder { list, as_of: as_of..=as_of, rows: rows.into() },
         };
         row_orders.push_back(order);
-        let mut all: usize = row_orders.iter().map(|own| own.rows.len()).sum();
+        let mut all: usize = row_orders.iter().map(|request| request.rows.len()).sum();
         while MAX_ORDERS < row_orders.len() || MAX_ROWS < all {
             all -= row_orders.pop_front().map_or(all, |gone| gone.rows.len());
         }

@@ -131,7 +131,7 @@ impl Viewer<'_> {
         {
             alerts.retain(|alert| {
                 alert.subject.kind == SubjectKind::Server
-                    && alert.servers.iter().all(|own| is_own(&own.customer))
+                    && alert.servers.iter().all(|subject| is_own(&subject.customer))
             });
         }
         if let Event::Compute(event) = event {
@@ -162,7 +162,7 @@ impl Viewer<'_> {
         let is_foreign = |event: &Event| !self.rights.reaches_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.
         if entry.events.iter().any(|recorded| is_foreign(&recorded.event)) {
-            entry.events.retain(|own| !is_foreign(&own.event) && !matches!(own.event, Event::Settings(_)));
+            entry.events.retain(|recorded| !is_foreign(&recorded.event) && !matches!(recorded.event, Event::Settings(_)));
         }
         // Events about people concern every partition.
         if !(self.rights.reaches_all() && self.rights.has(Privilege::AuditRead)) {

@@ -395,7 +395,7 @@ impl<D: Disk + Clone> LogView<D> {
             }
         }
         self.compare_erasures(&claims, &mut report);
-        for chapter in pruned.into_iter().filter(|own| !claims.erases_old || claims.erased < *own) {
+        for chapter in pruned.into_iter().filter(|number| !claims.erases_old || claims.erased < *number) {
             report.note(Problem::ErasedUnordered { chapter });
         }
         for (chapter, cluster) in forced_cluster_starts.into_iter().filter(|(_, before)| !claims.forced.contains(before)) {

@@ -39,7 +39,7 @@ pub fn read_ceph_files(
     };
     let all = values("ceph_config", config, "mon_host")?;
     let own =
-        [client, "client", "global", ""].into_iter().find_map(|name| all.iter().rfind(|own| own.0 == name));
+        [client, "client", "global", ""].into_iter().find_map(|name| all.iter().rfind(|entry| entry.0 == name));
     let advice = "the file has no mon_host; give what `ceph config generate-minimal-conf` prints";
     let (_, monitors) = own.cloned().ok_or_else(|| ("ceph_config", advice.to_owned()))?;
     let user = client.strip_prefix("client.").unwrap_or(client).to_owned();
@@ -50,7 +50,7 @@ pub fn read_ceph_files(
 /// Refuses values that would be more than a value in a file or a command of Ceph.
 pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Password) -> Result<(), CephConfigError> {
     let has_only =
-        |text: &str, more: &str| text.chars().all(|own| own.is_ascii_alphanumeric() || more.contains(own));
+        |text: &str, more: &str| text.chars().all(|text| text.is_ascii_alphanumeric() || more.contains(text));
     for (member, text, more, most, form) in [
         ("ceph_config", monitors, ".-_:,/[] ", MAX_MONITORS_BYTES, "monitors, such as 192.0.2.1,192.0.2.2"),
         ("path", pool, ".-_", MAX_NAME_BYTES, "a pool of Ceph, such as pbx"),

@@ -152,7 +152,7 @@ impl NicConfig {
     /// Whether the gateway needs a route of its own, since it lies outside the address's prefix.
     pub fn has_distant_gateway(&self) -> bool {
         !self.address.contains(&self.gateway)
-            && !matches!(self.gateway, IpAddr::V6(own) if own.is_unicast_link_local())
+            && !matches!(self.gateway, IpAddr::V6(address) if address.is_unicast_link_local())
     }
 
     /// The card's name inside a container.
@@ -215,18 +215,18 @@ impl RunConfig {
     /// The first address of each card.
     pub fn nics(&self) -> impl Iterator<Item = &NicConfig> {
         let mut last = None;
-        self.addresses().filter(move |own| last.replace(own.number) != Some(own.number))
+        self.addresses().filter(move |config| last.replace(config.number) != Some(config.number))
     }
 
     /// The addresses whose gateways are the default routes: the first of IPv4, and of IPv6.
     pub fn default_routes(&self) -> impl Iterator<Item = &NicConfig> {
-        let first = |is_ipv4| self.addresses().find(|own| own.gateway.is_ipv4() == is_ipv4);
+        let first = |is_ipv4| self.addresses().find(|config| config.gateway.is_ipv4() == is_ipv4);
         first(true).into_iter().chain(first(false))
     }
 
     /// Detaches all network cards from their bridges, so that the server has no network.
     pub fn isolate(&mut self) {
-        self.nic.iter_mut().chain(&mut self.more_addresses).for_each(|own| own.bridge = None);
+        self.nic.iter_mut().chain(&mut self.more_addresses).for_each(|config| config.bridge = None);
     }
 }
 

@@ -117,14 +117,14 @@ impl Listing {
     /// differ. So the copy's list must not have been begun before this one.
     pub fn pass_to(&self, copy: &Self) -> Pass {
         let mut pass = Pass::default();
-        for (path, own) in &self.files {
+        for (path, listed) in &self.files {
             let is_current = copy.files.get(path).is_some_and(|copied| {
-                own.looks_like(copied)
+                listed.looks_like(copied)
                     && copy.began_at.saturating_sub(copied.touched)
-                        <= self.began_at.saturating_sub(own.touched)
+                        <= self.began_at.saturating_sub(listed.touched)
             });
-            if !is_current && own.kind == 'f' {
-                (pass.files, pass.bytes) = (pass.files + 1, pass.bytes.saturating_add(own.size));
+            if !is_current && listed.kind == 'f' {
+                (pass.files, pass.bytes) = (pass.files + 1, pass.bytes.saturating_add(listed.size));
             }
             if !is_current || path == MACHINE_ID_FILE.as_bytes() {
                 let with_folders = std::iter::successors(Some(path.as_slice()), |path| folder_of(path));
@@ -132,7 +132,7 @@ impl Listing {
             }
         }
         let is_in_kept_folder = |path: &[u8]| {
-            folder_of(path).is_none_or(|folder| self.files.get(folder).is_some_and(|own| own.kind == 'd'))
+            folder_of(path).is_none_or(|folder| self.files.get(folder).is_some_and(|listed| listed.kind == 'd'))
         };
         let gone =
             copy.files.keys().filter(|path| !self.files.contains_key(*path) && is_in_kept_folder(path));

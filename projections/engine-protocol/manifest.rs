@@ -112,7 +112,7 @@ impl Manifest {
     /// The settings that it describes, unchecked.
     pub fn spec(&self) -> ServerSpec {
         let address =
-            |own: &ManifestAddress| NicAddress { network: own.network.clone(), address: own.address.addr() };
+            |manifest_address: &ManifestAddress| NicAddress { network: manifest_address.network.clone(), address: manifest_address.address.addr() };
         let nic = |nic: &ManifestNic| Nic {
             number: nic.number,
             mac: nic.mac,

@@ -244,8 +244,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
 pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     // A description whose texts expire has a lasting copy beside it.
     let is_copied =
-        |own: &&Recorded| own.event.kind() == Kind::CustomerDescribed && own.class().is_erasable();
-    envelope.events.iter().filter(move |own| !is_copied(own)).map(|recorded| &recorded.event)
+        |recorded: &&Recorded| recorded.event.kind() == Kind::CustomerDescribed && recorded.class().is_erasable();
+    envelope.events.iter().filter(move |recorded| !is_copied(recorded)).map(|recorded| &recorded.event)
 }
 
 /// Whether an event is an action. What a job leaves behind is bookkeeping.

@@ -95,8 +95,8 @@ impl ClusterView {
 
     /// Whether the voters that answer would be a majority without some hosts.
     pub fn keeps_majority_without(&self, is_out: impl Fn(HostId) -> bool) -> bool {
-        let answers = |own: &&HostView| {
-            !is_out(own.id) && own.presence != Presence::Inactive && self.voters.contains(&own.id)
+        let answers = |view: &&HostView| {
+            !is_out(view.id) && view.presence != Presence::Inactive && self.voters.contains(&view.id)
         };
         self.voters.len() < 2 * self.hosts.iter().filter(answers).count()
     }

@@ -273,8 +273,8 @@ impl<'a> Readiness<'a> {
             )
             .chain(gaps_of_forwards(shown, &hosts))
             .chain(hosts.iter().flat_map(|host| beyond_hook_limits(shown.compute, host)))
-            .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.server))))
-            .chain(backups.iter().filter_map(|own| Some((own.restore_test_gap?, own.server))));
+            .chain(backups.iter().filter_map(|backed_up| Some((gap_of_backups(shown, backed_up)?, backed_up.server))))
+            .chain(backups.iter().filter_map(|backed_up| Some((backed_up.restore_test_gap?, backed_up.server))));
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
         found.for_each(|(kind, server)| by_kind.entry(kind).or_default().push(server));
         by_kind.values_mut().for_each(|servers| {
@@ -288,7 +288,7 @@ impl<'a> Readiness<'a> {
 
 /// What the death of this host would mean now.
 pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
-    let is_out = |own| own == host || shown.compute.fault_since(own, &HostFault::Stalled).is_some();
+    let is_out = |host_id| host_id == host || shown.compute.fault_since(host_id, &HostFault::Stalled).is_some();
     let keeps_majority = cluster.keeps_majority_without(is_out);
     let outcomes = shown.compute.forecast(host, keeps_majority, shown.now);
     HostForecast { host, keeps_majority, outcomes, short_of_memory: Vec::new() }
@@ -381,7 +381,7 @@ pub fn left_to_majority<'a>(
 
 /// Why a server would not be reached after its failover.
 fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
-    if compute.forwards_of(server.id).is_some_and(|own| own.host.is_some()) {
+    if compute.forwards_of(server.id).is_some_and(|forwards| forwards.host.is_some()) {
         return Some(GapKind::ForwardAtHost);
     }
     let stays = compute.move_warnings(server).iter().any(|(_, network)| compute.follows(network) == AddressFailover::No);
@@ -396,14 +396,14 @@ fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(
             .flat_map(|host| &host.outcomes)
             .filter_map(|(server, outcome)| Some((*server, outcome, shown.compute.forwards_of(server.id)?)))
     };
-    let tied = BTreeMap::from_iter(all().filter_map(|(server, outcome, own)| {
+    let tied = BTreeMap::from_iter(all().filter_map(|(server, outcome, forwards)| {
         let stays = server.is_on && !matches!(outcome, Survival::FailsOver(_));
-        (stays && shown.compute.forwarding_host(own) == Some(server.place.host))
-            .then_some((own.outside.address, server.id))
+        (stays && shown.compute.forwarding_host(forwards) == Some(server.place.host))
+            .then_some((forwards.outside.address, server.id))
     }));
-    let found = all().filter_map(|(server, _, own)| match own.host {
+    let found = all().filter_map(|(server, _, forwards)| match forwards.host {
         Some(_) => Some((GapKind::ForwardAtHost, server)),
-        None => (*tied.get(&own.outside.address)? != server.id).then_some((GapKind::AddressStays, server)),
+        None => (*tied.get(&forwards.outside.address)? != server.id).then_some((GapKind::AddressStays, server)),
     });
     found.collect()
 }
@@ -422,8 +422,8 @@ fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(Ga
     };
     let coming = host.outcomes.iter().filter(|(_, outcome)| matches!(outcome, Survival::FailsOver(_)));
     let late = coming.map(|(server, _)| *server).filter(|server| {
-        let outside = server.forwards().filter(|own| own.host.is_none()).map(|own| own.outside.address);
-        server.profile.addresses().map(|own| own.address).chain(outside).any(&mut is_beyond)
+        let outside = server.forwards().filter(|forwards| forwards.host.is_none()).map(|forwards| forwards.outside.address);
+        server.profile.addresses().map(|address| address.address).chain(outside).any(&mut is_beyond)
     });
     late.map(|server| (GapKind::HookLimit, server)).collect()
 }
@@ -447,7 +447,7 @@ fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
     let state = backup_state(shown, server);
     let is_outside = |point: &&RecoveryPoint| {
         let repository = shown.compute.repository_of(point).and_then(|name| shown.compute.repository(name));
-        repository.is_some_and(|own| own.is_outside_of(server.place.host))
+        repository.is_some_and(|repository| repository.is_outside_of(server.place.host))
             || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &RecoveryPoint| {
@@ -473,7 +473,7 @@ fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
 }
 
 fn gap_of_restore_tests(Hosting { compute, now, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
-    let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|own| !own.tests_each_backup);
+    let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|dataset| !dataset.tests_each_backup);
     if compute.has_failed_restore_test(server) {
         Some(GapKind::RestoreTestFailed)
     } else if compute.restore_test_cycle().is_none() && server.backup_tests.keys().any(is_unchecked) {

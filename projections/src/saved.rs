@@ -22,7 +22,7 @@ impl ReadModels {
         Forgotten {
             erasure: self.history.erased(),
             covers_old_events: self.accounts.do_old_events_expire(),
-            customers: self.compute.descriptions().map(|own| since(&own.customer)).collect(),
+            customers: self.compute.descriptions().map(|customer_described| since(&customer_described.customer)).collect(),
             kept: self.compute.removal_times().collect(),
         }
     }

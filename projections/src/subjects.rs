@@ -62,8 +62,8 @@ impl WantedSubject {
             | (Self::UserNamed(wanted), EventSubject::User(_, name)) => wanted == name,
             (Self::Host(wanted), EventSubject::Host(host)) => *wanted == host,
             (Self::User(wanted), EventSubject::User(id, _)) => *wanted == id,
-            (Self::Address(wanted), EventSubject::Address(own)) => {
-                wanted.contains(&own) || own.contains(wanted)
+            (Self::Address(wanted), EventSubject::Address(network)) => {
+                wanted.contains(&network) || network.contains(wanted)
             }
             (Self::Task(wanted), EventSubject::Task(id)) => *wanted == id,
             _ => false,

@@ -308,7 +308,7 @@ impl Policy {
     /// The mode of a rule for attacks on this system.
     pub fn mode_for(&self, rule: Rule, victim: IpAddr) -> Mode {
         let own =
-            self.systems.get(&victim).and_then(|system| system.modes.iter().find(|(own, _)| *own == rule));
+            self.systems.get(&victim).and_then(|system| system.modes.iter().find(|(other_rule, _)| *other_rule == rule));
         own.map_or(self.modes.of(rule), |(_, mode)| *mode)
     }
 }

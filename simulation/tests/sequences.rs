@@ -51,7 +51,7 @@ fn an_exemption_is_counted_only_where_a_check_needs_it() {
     assert_eq!(judge(&in_order(&["create", "stall_ceph"], 1)).exemptions, [].into());
     let mut all = (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).exemptions);
     assert!(
-        all.any(|own| own.get(&Exemption::HostAway).is_some_and(|checks| checks.contains(&Check::StaysOff)))
+        all.any(|items| items.get(&Exemption::HostAway).is_some_and(|checks| checks.contains(&Check::StaysOff)))
     );
 }
 
@@ -86,7 +86,7 @@ fn hung_servers_fail_over_and_those_that_serve_stay() {
         ("drop_probes", "drops the probes", false),
     ] {
         let mut all = (1..20).map(|seed| judge(&[set_up.clone(), in_order(&[kind], seed)].concat()));
-        let verdict = all.find(|own| has(own, fault)).expect(fault);
+        let verdict = all.find(|other_verdict| has(other_verdict, fault)).expect(fault);
         let lines = verdict.lines.join("\n");
         assert_eq!(verdict.findings, [].into(), "{lines}");
         assert_eq!(has(&verdict, "takeover of") || has(&verdict, "move of"), fails_over, "{lines}");

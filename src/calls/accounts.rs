@@ -59,8 +59,8 @@ impl Accounts {
     /// The account of the phone at `peer` that calls itself `user`; `None` if it is no phone.
     pub(crate) fn of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
         let from = |port| self.phones.range((SocketAddr::new(peer.ip(), port), String::new())..);
-        let at_port = || from(peer.port()).take_while(|(own, _)| *own == peer);
-        let mut at_address = from(0).take_while(|(own, _)| own.ip() == peer.ip());
+        let at_port = || from(peer.port()).take_while(|(address, _)| *address == peer);
+        let mut at_address = from(0).take_while(|(address, _)| address.ip() == peer.ip());
         // Some phones add to their account's name in their contact.
         let named = at_port().filter(|(_, account)| user.starts_with(account)).last();
         let found =
@@ -118,7 +118,7 @@ impl Accounts {
     }
 
     fn has_room(&self, signal: &Signal) -> bool {
-        let unknown_sources = || self.attempts.values().filter(|own| own.is_unknown_source).count();
+        let unknown_sources = || self.attempts.values().filter(|attempts| attempts.is_unknown_source).count();
         let of_address = self.at(signal.hop.peer.ip());
         self.attempts.len() < MAX_ATTEMPTS
             && of_address < MAX_ATTEMPTS / 4
@@ -131,35 +131,35 @@ impl Accounts {
 
     pub(crate) fn forget_old(&mut self, now: Timestamp) {
         self.attempts
-            .retain(|_, own| now.since(own.hop.at) < if own.is_unknown_source { SHOWN[1] } else { SHOWN[0] });
+            .retain(|_, attempts| now.since(attempts.hop.at) < if attempts.is_unknown_source { SHOWN[1] } else { SHOWN[0] });
     }
 
     /// The accounts that fail, those of strangers last. A stranger who tries many is left out.
     pub fn failing(&self, now: Timestamp) -> Vec<FailingAccount> {
-        let open = Vec::from_iter(self.attempts.iter().filter(|(_, own)| PATIENCE <= now.since(own.since)));
+        let open = Vec::from_iter(self.attempts.iter().filter(|(_, attempts)| PATIENCE <= now.since(attempts.since)));
         if open.is_empty() {
             return Vec::new();
         }
         let working = BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
         let offices = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
-        let mut failing = Vec::from_iter(open.into_iter().filter_map(|((address, account), own)| {
-            let (status, count, cause) = own.failure(working.contains(account))?;
-            let unknown_source = own.is_unknown_source && !offices.contains(address);
+        let mut failing = Vec::from_iter(open.into_iter().filter_map(|((address, account), attempts)| {
+            let (status, count, cause) = attempts.failure(working.contains(account))?;
+            let unknown_source = attempts.is_unknown_source && !offices.contains(address);
             (!unknown_source || self.at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| FailingAccount {
                 account: account.clone(),
                 address: address.to_string(),
-                port: own.hop.peer.port(),
-                user_agent: own.user_agent.clone(),
+                port: attempts.hop.peer.port(),
+                user_agent: attempts.user_agent.clone(),
                 status,
                 count,
-                since: own.since.into(),
-                last: own.hop.at.into(),
+                since: attempts.since.into(),
+                last: attempts.hop.at.into(),
                 detail: explanations::of_account(&cause).to_owned(),
                 cause,
                 stranger: unknown_source,
                 blocked: false,
                 server: None,
-                system: own.hop.system.ip().to_string(),
+                system: attempts.hop.system.ip().to_string(),
             })
         }));
         failing.sort_by(|one, other| (one.stranger, &one.account).cmp(&(other.stranger, &other.account)));

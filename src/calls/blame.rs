@@ -60,7 +60,7 @@ fn silence(call: &Call) -> Option<Verdict> {
     let overlaps = |one: Span, other: Span| one.0 < other.1 && other.0 < one.1;
     let others = |index, span| {
         let lasts = move |leg: &Leg| {
-            overlaps(span, (leg.answered.unwrap_or(span.1), leg.ended.map_or(span.1, |own| own.0)))
+            overlaps(span, (leg.answered.unwrap_or(span.1), leg.ended.map_or(span.1, |ended| ended.0)))
         };
         call.answered().filter(move |(other, leg)| *other != index && lasts(leg))
     };
@@ -73,7 +73,7 @@ fn silence(call: &Call) -> Option<Verdict> {
     }
     if let Some((index, leg, span)) = first(State::Missing, |leg| &leg.leg_audio.arriving) {
         let is_silent = |other: &Leg| {
-            other.leg_audio.arriving.fault(&State::Missing).is_some_and(|own| overlaps(own.span, span))
+            other.leg_audio.arriving.fault(&State::Missing).is_some_and(|stretch| overlaps(stretch.span, span))
         };
         let is_all = others(index, span).any(|(_, other)| is_silent(other))
             || (leg.leg_audio.leaving.packets + leg.leg_audio.arriving.packets == 0
@@ -95,12 +95,12 @@ fn silence(call: &Call) -> Option<Verdict> {
 fn impairment(call: &Call) -> Option<Verdict> {
     let trip = call.round_trip_ms();
     let directions =
-        call.answered().flat_map(|(index, leg)| leg.leg_audio.directions().map(|own| (index, leg, own)));
+        call.answered().flat_map(|(index, leg)| leg.leg_audio.directions().map(|direction| (index, leg, direction)));
     let bad = Vec::from_iter(
         directions
-            .filter(|(.., (own, _))| MIN_PACKETS <= own.packets && own.grade.is_bad(own.worst_degradation(), trip)),
+            .filter(|(.., (timeline, _))| MIN_PACKETS <= timeline.packets && timeline.grade.is_bad(timeline.worst_degradation(), trip)),
     );
-    let harmed = bad.iter().filter(|(.., (own, _))| cost_of_delay(trip) < own.grade.cost(own.worst_degradation()));
+    let harmed = bad.iter().filter(|(.., (timeline, _))| cost_of_delay(trip) < timeline.grade.cost(timeline.worst_degradation()));
     let traces =
         Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, (*index, leg), *is_inbound)));
     let worst = |origin| {
@@ -196,7 +196,7 @@ fn explains(arrived: Degradation, left: Degradation) -> bool {
 
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
     let (pressure, millis) = (call.pressure?, call.active.since(call.began).as_millis() as u64);
-    let time = |micros: u64, percent| Some(micros / 1_000).filter(|own| millis * percent < own * 100);
+    let time = |micros: u64, percent| Some(micros / 1_000).filter(|candidate| millis * percent < candidate * 100);
     let causes = [
         (ServerStrain::Throttling, time(pressure.throttled, THROTTLED_PERCENT)),
         (ServerStrain::FullBuffers, Some(pressure.buffer_drops).filter(|drops| 0 < *drops)),

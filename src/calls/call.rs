@@ -144,7 +144,7 @@ impl Call {
                     .leg_audio
                     .streams
                     .iter()
-                    .any(|own| own.id.ssrc == one.id.ssrc && own.is_inbound != one.is_inbound)
+                    .any(|stream| stream.id.ssrc == one.id.ssrc && stream.is_inbound != one.is_inbound)
             })
         };
         others.iter().any(|leg| leg.call_id != first.call_id && !shares_audio(leg))
@@ -174,7 +174,7 @@ impl Call {
     fn mos(&self) -> Option<f64> {
         let directions = self.answered().flat_map(|(_, leg)| leg.leg_audio.directions());
         let heard = directions.filter(|(timeline, _)| MIN_PACKETS <= timeline.packets);
-        heard.map(|(own, _)| own.grade.mos(own.worst_degradation(), self.round_trip_ms())).reduce(f64::min)
+        heard.map(|(timeline, _)| timeline.grade.mos(timeline.worst_degradation(), self.round_trip_ms())).reduce(f64::min)
     }
 
     /// Whether audio was counted for at least half of the time since the answer.
@@ -188,7 +188,7 @@ impl Call {
         // A caller who gives up on a phone that never responds, or on an announcement of a refusal,
         // has not simply hung up.
         let has_callee = self.legs.iter().skip(1).any(|leg| leg.has_response && !leg.is_refused());
-        let refusal = failure.filter(|own| own.code == CallFailureCode::Refused).and_then(|own| own.status);
+        let refusal = failure.filter(|call_failure| call_failure.code == CallFailureCode::Refused).and_then(|call_failure| call_failure.status);
         match (first.answered, first.ended, first.status) {
             (Some(_), Some(_), _) if self.legs.iter().any(Leg::is_dropped) => CallState::Dropped,
             (Some(_), Some(_), _) => CallState::Completed,
@@ -205,7 +205,7 @@ impl Call {
     fn ended_by(&self, first: &Leg) -> Option<CallEnder> {
         let (at, is_by_peer) = first.ended?;
         let is_cause = |leg: &Leg| {
-            leg.ended.is_some_and(|(own, is_peers)| is_peers && own <= at && at.since(own) < AFTERMATH)
+            leg.ended.is_some_and(|(time, is_peers)| is_peers && time <= at && at.since(time) < AFTERMATH)
         };
         Some(match is_by_peer {
             true if first.is_inbound => CallEnder::Caller,
@@ -231,10 +231,10 @@ impl Call {
             streams().filter(move |stream| enough <= stream.packets).filter_map(value)
         };
         let (blame, finding) = blame::find(self).unzip();
-        let one_way = finding.as_ref().is_some_and(|own| is_one_way(&own.code));
+        let one_way = finding.as_ref().is_some_and(|call_finding| is_one_way(&call_finding.code));
         let mos = match &finding {
             // Such a call is no conversation, however well its one direction sounds.
-            Some(own) if one_way || own.code == CallFindingCode::NoAudio => Some(1.0),
+            Some(call_finding) if one_way || call_finding.code == CallFindingCode::NoAudio => Some(1.0),
             Some(_) => self.mos(),
             // The good beginning of streams that have stopped says nothing about the rest.
             None => self.mos().filter(|_| self.is_mostly_measured(until)),

@@ -68,7 +68,7 @@ impl Store {
     pub fn held(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
         let files = self.folders.get(folder);
         Held {
-            after: Kind::Summaries.horizon(retention, now).max(files.map_or(0, |own| own.losses.calls_until)),
+            after: Kind::Summaries.horizon(retention, now).max(files.map_or(0, |other_files| other_files.losses.calls_until)),
             segments: files.into_iter().flat_map(Files::summaries).collect(),
         }
     }
@@ -81,13 +81,13 @@ impl Store {
         for (start, _) in files.spans(Kind::Summaries).take_while(|(_, end)| held.after < *end) {
             let own = files.segments.get(&(Kind::Summaries, start)).copied().unwrap_or_default().lengths;
             let each = files.paths(Kind::Summaries, start).into_iter().zip([true, false]).zip(own);
-            for (((path, is_index), own), offset) in
+            for (((path, is_index), candidate), offset) in
                 each.zip(theirs.get(&start).copied().unwrap_or_default()).rev()
             {
-                if offset < own && *room != 0 {
+                if offset < candidate && *room != 0 {
                     let (mut file, mut bytes) = (File::open(path)?, Vec::new());
                     file.seek(SeekFrom::Start(offset))?;
-                    file.take((own - offset).min(*room as u64)).read_to_end(&mut bytes)?;
+                    file.take((candidate - offset).min(*room as u64)).read_to_end(&mut bytes)?;
                     *room -= bytes.len();
                     parts.extend(
                         (!bytes.is_empty()).then_some(Part { place: (start, is_index, offset), bytes }),
@@ -154,7 +154,7 @@ impl Store {
         let ended = began_there.map(|call| failure::cut(call, Some(from_micros(gap.since)))).collect();
         self.add(folder, &PendingRecords { ended, ..PendingRecords::default() }, now)?;
         self.change_gaps(folder, |gaps| {
-            gaps.iter_mut().filter(|own| is_due(own)).for_each(|own| own.open_since = 0)
+            gaps.iter_mut().filter(|lack| is_due(lack)).for_each(|lack| lack.open_since = 0)
         })
     }
 }

@@ -26,8 +26,8 @@ pub(crate) const fn of_account(cause: &AccountFailure) -> &'static str {
 }
 
 pub(crate) fn of_call(call: &CallRecord) -> String {
-    let failure = call.failure.as_ref().and_then(|own| Some(of_failure(own, call.legs.get(own.leg)?, call)));
-    let audio = call.finding.as_ref().and_then(|own| Some(of_audio(own, call.legs.get(own.leg)?)));
+    let failure = call.failure.as_ref().and_then(|call_failure| Some(of_failure(call_failure, call.legs.get(call_failure.leg)?, call)));
+    let audio = call.finding.as_ref().and_then(|call_finding| Some(of_audio(call_finding, call.legs.get(call_finding.leg)?)));
     let plain = match (&call.state, call.mos) {
         (CallState::Cancelled, _) => "The caller hung up before an answer.",
         (CallState::Unknown, _) => "The end of the call was not seen.",
@@ -123,7 +123,7 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
     let CallFinding { code, loss_percent, jitter_ms, cause, amount, .. } = found;
     let (peer, numbers) = (peer(leg), format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter"));
     let [from, until] =
-        [found.from_second, found.until_second].map(|own| format!("{}:{:02}", own / 60, own % 60));
+        [found.from_second, found.until_second].map(|until_second| format!("{}:{:02}", until_second / 60, until_second % 60));
     let when = format!("from {from} to {until}");
     let side = match (&leg.side, leg.side_is_guess) {
         (PeerSide::Phone, _) => "The phone's network",

@@ -23,7 +23,7 @@ pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp
         (*code == Code::EndedByFault, !by_peer, leg.ended.map(|(at, _)| at))
     };
     if let Some((leg, _, (code, by_peer, status))) =
-        broken.min_by_key(|(_, leg, own)| rank(leg, &own.0, own.1))
+        broken.min_by_key(|(_, leg, broken)| rank(leg, &broken.0, broken.1))
     {
         return Some(CallFailure { code, leg, by_peer, status });
     }
@@ -70,7 +70,7 @@ pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord 
         return call;
     }
     let lasted = Timestamp::parse(&call.at.0).zip(until).map_or(0, |(began, until)| second(began, until));
-    let seen = call.legs.iter().flat_map(|leg| &leg.timeline).map(|own| own.until_second).max();
+    let seen = call.legs.iter().flat_map(|leg| &leg.timeline).map(|stretch| stretch.until_second).max();
     let further = lasted.saturating_sub(seen.unwrap_or(call.seconds));
     for leg in call.legs.iter_mut().filter(|leg| !leg.ended) {
         leg.seconds += if leg.status.is_some() { further } else { 0 };

@@ -60,9 +60,9 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
 
 /// How the audio of a leg's peer has sounded; `None` if little has come, or it has stopped.
 fn arriving_mos(leg: &CallLeg) -> Option<f64> {
-    let has_stopped = leg.timeline.iter().any(|own| {
-        let seconds = u64::from(own.until_second.saturating_sub(own.from_second));
-        own.inbound && own.state == AudioState::Missing && STRETCH.as_secs() <= seconds
+    let has_stopped = leg.timeline.iter().any(|stretch| {
+        let seconds = u64::from(stretch.until_second.saturating_sub(stretch.from_second));
+        stretch.inbound && stretch.state == AudioState::Missing && STRETCH.as_secs() <= seconds
     });
     let arrived = leg.streams.iter().filter(|stream| stream.inbound).max_by_key(|stream| stream.packets)?;
     (!has_stopped && MIN_PACKETS <= u64::from(arrived.packets)).then_some(arrived.mos)
@@ -73,11 +73,11 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
     let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
     keys.extend(call.legs.iter().flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]));
     let numbers = call.legs.iter().flat_map(|leg| [&leg.from, &leg.to, &leg.dialled]);
-    keys.extend(numbers.filter(|own| !own.is_empty()).map(|own| format!("n{own}")));
+    keys.extend(numbers.filter(|number| !number.is_empty()).map(|number| format!("n{number}")));
     if is_last {
         keys.extend(failure::is_failed(call).then(|| "f".to_owned()));
         let failed = call.legs.iter().filter(|leg| !leg.inbound && failure::has_failed(leg));
-        keys.extend(failed.flat_map(|leg| [&leg.account, &leg.to]).map(|own| format!("x{own}")));
+        keys.extend(failed.flat_map(|leg| [&leg.account, &leg.to]).map(|failed| format!("x{failed}")));
         keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));
         keys.extend(shares(call).into_iter().map(|(side, address, point)| {
             let side = side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
@@ -151,18 +151,18 @@ impl<'a> Wanted<'a> {
             (self.filter, keys.split_once('\t')?);
         let values = |letter: char| keys.split('\t').filter_map(move |key| key.strip_prefix(letter));
         // A phone that has not rung is found although another one has answered.
-        let is_asked = |own: &str| {
-            account.as_deref() == Some(own)
-                || self.number.as_deref().is_some_and(|number| own.contains(number))
+        let is_asked = |candidate: &str| {
+            account.as_deref() == Some(candidate)
+                || self.number.as_deref().is_some_and(|number| candidate.contains(number))
         };
         let fits = before.as_deref().is_none_or(|before| id < before)
             && *since_micros <= time_of(id)?
             && call.as_deref().is_none_or(|call| call == id || keys.split('\t').any(|key| Some(key) == self.dialog.as_deref()))
             && (!failed || values('f').next().is_some() || values('x').any(is_asked))
             && (!bad || values('b').next().is_some())
-            && self.number.as_deref().is_none_or(|number| values('n').chain(values('x')).any(|own| own.contains(number)))
+            && self.number.as_deref().is_none_or(|number| values('n').chain(values('x')).any(|candidate| candidate.contains(number)))
             // A call to an account that is not registered has no leg of it.
-            && account.as_deref().is_none_or(|account| values('a').chain(values('n')).any(|own| own == account));
+            && account.as_deref().is_none_or(|account| values('a').chain(values('n')).any(|candidate| candidate == account));
         fits.then_some(id)
     }
 }

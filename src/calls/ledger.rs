@@ -222,7 +222,7 @@ impl Ledger {
 pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let mut ledgers = Vec::from_iter(ledgers);
     while MAX_LEGS_OF_A_HOST < ledgers.iter().map(|ledger| ledger.open_legs).sum() {
-        ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs).into_iter().for_each(|own| own.make_room());
+        ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs).into_iter().for_each(|ledger| ledger.make_room());
     }
 }
 

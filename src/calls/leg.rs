@@ -192,7 +192,7 @@ impl Leg {
         match (signal.method.as_str(), signal.status) {
             ("INVITE" | "UPDATE", None) => self.pending = self.pending.or(Some((cseq, is_peers, at))),
             ("INVITE" | "UPDATE", Some(status)) => {
-                self.pending.take_if(|(own, is_peers_own, _)| *own <= cseq && *is_peers_own != is_peers);
+                self.pending.take_if(|(pending, is_peers_own, _)| *pending <= cseq && *is_peers_own != is_peers);
                 if status == 481 {
                     self.fault = Some((CallFailureCode::EndedByFault, is_peers, Some(status)));
                 } else if status == 408 {
@@ -209,8 +209,8 @@ impl Leg {
                 }
             }
             ("BYE", None) => {
-                let gave_up = |(_, own, since): (u32, bool, Timestamp)| {
-                    own == is_peers && NO_RESPONSE <= at.since(since)
+                let gave_up = |(_, candidate, since): (u32, bool, Timestamp)| {
+                    candidate == is_peers && NO_RESPONSE <= at.since(since)
                 };
                 let cause =
                     signal.reason.filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
@@ -241,7 +241,7 @@ impl Leg {
     pub(crate) fn is_side_known(&self) -> bool {
         let is_full = |number: &str| FULL_NUMBER <= number.bytes().filter(u8::is_ascii_digit).count();
         let [from, to, _] = &self.numbers;
-        let is_withheld = self.is_inbound && !from.contains(|own: char| own.is_ascii_digit());
+        let is_withheld = self.is_inbound && !from.contains(|candidate: char| candidate.is_ascii_digit());
         self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))
     }
 
@@ -264,8 +264,8 @@ impl Leg {
                 .leg_audio
                 .streams
                 .iter()
-                .map(|own| if own.is_inbound { own.id.destination } else { own.id.source });
-            addresses.contains(&media.address.ip()) || ends.any(|own| own.port() == media.address.port())
+                .map(|stream| if stream.is_inbound { stream.id.destination } else { stream.id.source });
+            addresses.contains(&media.address.ip()) || ends.any(|address| address.port() == media.address.port())
         })
     }
 

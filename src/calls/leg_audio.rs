@@ -132,18 +132,18 @@ impl LegAudio {
             stream.shown(timeline.grade.mos(timeline.worst_degradation(), round_trip_ms), round_trip_ms)
         });
         let stretches = self.directions().into_iter().flat_map(|(timeline, inbound)| {
-            timeline.stretches.iter().map(move |own| AudioStretch {
+            timeline.stretches.iter().map(move |stretch| AudioStretch {
                 inbound,
-                from_second: second(began, own.span.0),
-                until_second: second(began, own.span.1),
-                state: own.state.clone(),
-                peer: own.peer.map(|peer| peer.to_string()),
+                from_second: second(began, stretch.span.0),
+                until_second: second(began, stretch.span.1),
+                state: stretch.state.clone(),
+                peer: stretch.peer.map(|peer| peer.to_string()),
             })
         });
         // Audio begins and ends between two readings, so a lack of a second says nothing.
-        let is_told = |own: &AudioStretch| {
-            let least = if matches!(own.state, State::Missing | State::Misdirected) { 2 } else { 1 };
-            own.from_second + least <= own.until_second
+        let is_told = |stretch: &AudioStretch| {
+            let least = if matches!(stretch.state, State::Missing | State::Misdirected) { 2 } else { 1 };
+            stretch.from_second + least <= stretch.until_second
         };
         (streams.collect(), stretches.filter(is_told).collect())
     }
@@ -152,9 +152,9 @@ impl LegAudio {
 /// Whether an address is of the kind that NAT hides.
 const fn is_private(address: IpAddr) -> bool {
     match address {
-        IpAddr::V4(own) => {
-            own.is_private() || own.is_link_local() || matches!(own.octets(), [100, 64..128, ..])
+        IpAddr::V4(other_address) => {
+            other_address.is_private() || other_address.is_link_local() || matches!(other_address.octets(), [100, 64..128, ..])
         }
-        IpAddr::V6(own) => own.is_unique_local() || own.is_unicast_link_local(),
+        IpAddr::V6(other_address) => other_address.is_unique_local() || other_address.is_unicast_link_local(),
     }
 }

@@ -75,7 +75,7 @@ impl Reports {
         };
         if let Some(&[ssrc, loss, highest, jitter, echo, waited, ..]) =
             head.words.get(if is_sender { 7.. } else { 2.. })
-            && let Some((_, rate)) = sent.filter(|(own, _)| has_block && *own == ssrc)
+            && let Some((_, rate)) = sent.filter(|(other_sent, _)| has_block && *other_sent == ssrc)
         {
             let has_advanced = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
             report.receives_audio = Some(has_advanced);

@@ -64,7 +64,7 @@ impl Search {
             gaps: losses
                 .gaps
                 .iter()
-                .filter(|own| within(own.until, Kind::Summaries) != 0)
+                .filter(|lack| within(lack.until, Kind::Summaries) != 0)
                 .copied()
                 .collect(),
         }
@@ -129,7 +129,7 @@ impl Search {
             self.scan(Kind::Summaries, start, &wanted.needle(), |block, keys| {
                 // The last record of a call replaces its first one.
                 wanted.id(keys).into_iter().for_each(|id| {
-                    _ = found.entry(id.to_owned()).and_modify(|own| *own = block.max(*own)).or_insert(block)
+                    _ = found.entry(id.to_owned()).and_modify(|entry| *entry = block.max(*entry)).or_insert(block)
                 });
                 if filter.limit < found.len() {
                     found.pop_first();

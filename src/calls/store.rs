@@ -125,7 +125,7 @@ impl Files {
         let mut segments = BTreeMap::<_, Segment>::new();
         for (name, entry) in entries(&path) {
             let Some((start, kind)) = name.trim_end_matches(".index").split_once('.') else { continue };
-            if let Some(key) = Kind::ALL.into_iter().find(|own| own.facts().0 == kind).zip(start.parse().ok())
+            if let Some(key) = Kind::ALL.into_iter().find(|other_kind| other_kind.facts().0 == kind).zip(start.parse().ok())
             {
                 let [index, blocks] = &mut segments.entry(key).or_default().lengths;
                 *(if name.ends_with(".index") { index } else { blocks }) =
@@ -158,10 +158,10 @@ impl Files {
         compressor.include_checksum(true)?;
         let block = compressor.compress(&serde_json::to_vec(records)?)?;
         let is_usable =
-            |start, own: &Segment| own.is_open && own.bytes() < most && now < start + SEGMENT_MICROS;
+            |start, segment: &Segment| segment.is_open && segment.bytes() < most && now < start + SEGMENT_MICROS;
         // Segments that begin in one step are a microsecond apart.
         let start = match self.segments.range((kind, 0)..=(kind, now + STEP_MICROS)).next_back() {
-            Some(((_, start), own)) if is_usable(*start, own) => *start,
+            Some(((_, start), segment)) if is_usable(*start, segment) => *start,
             last => last.map_or(now, |((_, start), _)| now.max(start + 1)),
         };
         let [index, blocks] = self.paths(kind, start);
@@ -298,7 +298,7 @@ impl Store {
         for (folder, files) in &self.folders {
             for kind in Kind::ALL {
                 let bytes: u64 =
-                    files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, own)| own.bytes()).sum();
+                    files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, segment)| segment.bytes()).sum();
                 *customers.entry(folder.customer()).or_default() += bytes;
                 parts.push((folder, kind, bytes * kind.facts().1));
             }

@@ -88,7 +88,7 @@ impl Stream {
         self.clock_rate = rate;
         self.most_jitter = self.most_jitter.max(timing(now).map(|timing| timing.most_jitter));
         let has_returned =
-            last.is_some_and(|(at, _, own)| own + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last);
+            last.is_some_and(|(at, _, candidate)| candidate + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last);
         StreamDelta { tally, has_returned }
     }
 

@@ -123,7 +123,7 @@ fn a_clean_call_has_two_legs_and_no_blame() {
     );
     assert!(
         call.joined_by_guess
-            && call.legs.iter().flat_map(|leg| &leg.streams).map(|own| own.packets).eq([1_000; 4])
+            && call.legs.iter().flat_map(|leg| &leg.streams).map(|stream| stream.packets).eq([1_000; 4])
     );
 }
 
@@ -132,7 +132,7 @@ fn a_stream_that_outlasts_the_bye_is_counted_whole() {
     let mut wire = Wire::default();
     wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
     wire.0.iter_mut().find(|packet| packet.3.starts_with(b"BYE")).unwrap().0 = 15_500;
-    assert!(wire.calls()[0].legs[0].streams.iter().map(|own| own.packets).eq([1_000; 2]));
+    assert!(wire.calls()[0].legs[0].streams.iter().map(|stream| stream.packets).eq([1_000; 2]));
 }
 
 #[test]
@@ -156,8 +156,8 @@ fn a_call_is_as_bad_as_its_worst_ten_seconds_and_says_when() {
     let gap: PacketDelivery = |number| (!(400..550).contains(&number)).then_some((0, 0));
     let call = bridged("sendrecv", [gap, CLEAN], [CLEAN, gap]);
     assert!(call.mos < Some(2.0) && call.detail.contains("from 0:09 to 0:12"), "{call:?}");
-    let arriving = call.legs[0].timeline.iter().filter(|own| own.inbound);
-    assert_eq!(Vec::from_iter(arriving.map(|own| own.state.as_str())), ["good", "bad", "good"]);
+    let arriving = call.legs[0].timeline.iter().filter(|stretch| stretch.inbound);
+    assert_eq!(Vec::from_iter(arriving.map(|stretch| stretch.state.as_str())), ["good", "bad", "good"]);
 }
 
 #[test]
@@ -360,7 +360,7 @@ fn an_account_fails_until_it_registers() {
         (&["401"], None),
     ] {
         let failing = ledger_after("REGISTER", statuses).accounts.failing(at(60_000)).pop();
-        assert_eq!(failing.map(|own| (own.count, own.cause)), failure, "{statuses:?}");
+        assert_eq!(failing.map(|failing| (failing.count, failing.cause)), failure, "{statuses:?}");
     }
 }
 

@@ -230,11 +230,11 @@ impl Timeline {
         remember(&mut self.reports, ((from, now), loss_and_jitter));
         let time: Duration = self.reports.iter().map(|((from, until), _)| until.since(*from)).sum();
         let mean = |value: fn(&(f64, f64)) -> f64| {
-            self.reports.iter().map(|(_, own)| value(own)).sum::<f64>() / self.reports.len() as f64
+            self.reports.iter().map(|(_, report)| value(report)).sum::<f64>() / self.reports.len() as f64
         };
         let degradation_of =
             |(lost_percent, jitter_ms), weight| Degradation { lost_percent, jitter_ms, weight, ..Degradation::default() };
-        let degradation = degradation_of((mean(|own| own.0), mean(|own| own.1)), time.div_duration_f64(STRETCH).min(1.0));
+        let degradation = degradation_of((mean(|entry| entry.0), mean(|entry| entry.1)), time.div_duration_f64(STRETCH).min(1.0));
         let is_impaired = |loss_and_jitter| IMPAIRED_PERCENT <= degradation_of(loss_and_jitter, 1.0).percent();
         let first = self.reports.iter().find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
         let span = (first.map_or(from, |(span, _)| span.0), now);
@@ -248,7 +248,7 @@ impl Timeline {
 
     /// Gives the last part of the timeline another state, as far back as audio was to be heard.
     fn mark(&mut self, (from, until): Span, state: State) {
-        let (mut begins, is_open) = (until, |own: &Stretch| matches!(own.state, State::Good | State::Quiet));
+        let (mut begins, is_open) = (until, |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet));
         while let Some(last) = self.stretches.pop_if(|last| from < last.span.1 && is_open(last)) {
             begins = last.span.0.max(from);
             self.stretches
@@ -272,18 +272,18 @@ impl Timeline {
     /// The last two may still change.
     fn drop_least(&mut self) {
         let is_fault =
-            |own: &Stretch| own.state == State::Bad || (!own.is_usable() && NEVER_HEARD <= own.length());
+            |stretch: &Stretch| stretch.state == State::Bad || (!stretch.is_usable() && NEVER_HEARD <= stretch.length());
         let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
-        let Some((place, _)) = settled.min_by_key(|(_, own)| (is_fault(own), own.length())) else { return };
+        let Some((place, _)) = settled.min_by_key(|(_, stretch)| (is_fault(stretch), stretch.length())) else { return };
         let least = self.stretches.remove(place);
         let before = place.checked_sub(1).and_then(|place| self.stretches.get_mut(place));
         if let Some(before) = before.filter(|before| before.is_usable() && !is_fault(&least)) {
             before.span.1 = least.span.1;
         }
-        self.stretches.dedup_by(|next, own| {
-            let is_same = own.is_usable()
-                && (&own.state, own.peer, own.span.1) == (&next.state, next.peer, next.span.0);
-            own.span.1 = if is_same { next.span.1 } else { own.span.1 };
+        self.stretches.dedup_by(|next, stretch| {
+            let is_same = stretch.is_usable()
+                && (&stretch.state, stretch.peer, stretch.span.1) == (&next.state, next.peer, next.span.0);
+            stretch.span.1 = if is_same { next.span.1 } else { stretch.span.1 };
             is_same
         });
     }
@@ -291,15 +291,15 @@ impl Timeline {
     /// The longest stretch in this state, if it is long enough to be a fault.
     pub(crate) fn fault(&self, state: &State) -> Option<&Stretch> {
         let longest =
-            self.stretches.iter().filter(|own| own.state == *state).max_by_key(|own| own.length())?;
+            self.stretches.iter().filter(|stretch| stretch.state == *state).max_by_key(|stretch| stretch.length())?;
         let least = if *state == State::Missing && self.packets != 0 { STRETCH } else { NEVER_HEARD };
         (least <= longest.length()).then_some(longest)
     }
 
     /// The whole bad time around the worst ten seconds.
     pub(crate) fn around(&self, (from, until): Span) -> Span {
-        let is_around = |own: &&Stretch| own.state == State::Bad && own.span.0 < until && from < own.span.1;
-        self.stretches.iter().find(is_around).map_or((from, until), |own| own.span)
+        let is_around = |stretch: &&Stretch| stretch.state == State::Bad && stretch.span.0 < until && from < stretch.span.1;
+        self.stretches.iter().find(is_around).map_or((from, until), |stretch| stretch.span)
     }
 
     /// The worse of what was counted and what was reported.

@@ -90,9 +90,9 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
         return Ok(());
     }
     let single =
-        address.filter(|own| own.prefix_len() == own.max_prefix_len()).map(|own| own.addr().to_string());
+        address.filter(|network| network.prefix_len() == network.max_prefix_len()).map(|network| network.addr().to_string());
     if is_empty {
-        let name = single.clone().or(address.map(|own| own.to_string())).unwrap_or_else(|| plain(subject));
+        let name = single.clone().or(address.map(|network| network.to_string())).unwrap_or_else(|| plain(subject));
         let period = period.words().map(|words| format!(" {words}")).unwrap_or_default();
         println!("the log says nothing of {name}{period}");
     }

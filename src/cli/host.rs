@@ -78,7 +78,7 @@ fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Fail
     let answers = |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CHOICE_TIME).is_ok();
     let mut places = (0..all.len()).cycle().skip(CHOSEN.load(Ordering::Relaxed)).take(all.len());
     let found = places
-        .find(|place| all.len() == 1 || all.get(*place).is_some_and(|own| own.as_ref().is_ok_and(answers)));
+        .find(|place| all.len() == 1 || all.get(*place).is_some_and(|result| result.as_ref().is_ok_and(answers)));
     CHOSEN.store(found.unwrap_or(0), Ordering::Relaxed);
     all.swap_remove(found.unwrap_or(0))
 }

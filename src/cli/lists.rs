@@ -151,13 +151,13 @@ pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
             let Add { networks, duration, note, within, host, confirm: _ } = &arguments.add;
             within
                 .at(host)
-                .map_or_else(|| add(list, &arguments.add), |own| own.add(list, networks, *duration, note))
+                .map_or_else(|| add(list, &arguments.add), |customer| customer.add(list, networks, *duration, note))
         }
         Some(Command::Remove(arguments @ Remove { networks, within, host, .. })) => {
-            within.at(host).map_or_else(|| remove(list, arguments), |own| own.remove(list, networks))
+            within.at(host).map_or_else(|| remove(list, arguments), |customer| customer.remove(list, networks))
         }
         Some(Command::List(List { format, within, host })) => {
-            within.at(host).map_or_else(|| show(list, host, *format), |own| own.show(list, *format))
+            within.at(host).map_or_else(|| show(list, host, *format), |customer| customer.show(list, *format))
         }
         Some(Command::Import(arguments)) => import(list, arguments),
         Some(Command::Export(arguments)) => export(list, arguments),

@@ -138,7 +138,7 @@ impl StatusResponses {
     /// Whether a host holds the blocks, and a sensor or a test has seen them fail all the same.
     fn is_bypassed(&self, host: &ClusterHost) -> bool {
         let is_proof = |alert: &ClusterAlert| {
-            alert.kind == "unprotected" && alert.host.as_ref().is_some_and(|own| own.name == host.name)
+            alert.kind == "unprotected" && alert.host.as_ref().is_some_and(|name| name.name == host.name)
         };
         is_heard(host) && host.firewall.mode == FirewallMode::Enforcing && self.alerts.iter().any(is_proof)
     }
@@ -188,8 +188,8 @@ impl StatusResponses {
 
     /// The host's answers to the questions of the console's overview, once there is something to judge.
     fn answers(&self) -> Vec<String> {
-        let judged = |own: &&Overview| {
-            ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&own.answers.phones)
+        let judged = |overview: &&Overview| {
+            ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&overview.answers.phones)
         };
         let Some(Overview { answers, .. }) = self.overview.as_ref().filter(judged) else { return Vec::new() };
         let all = [

@@ -107,7 +107,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     /// Prints and returns the item with this name in its first column. `noun` is its command.
     pub fn print_named(&self, items: Vec<Received<T>>, noun: &str, name: &str) -> Result<T, Failure> {
         let is_meant =
-            |item: &Received<T>| (self.row)(item).first().is_some_and(|own| own.eq_ignore_ascii_case(name));
+            |item: &Received<T>| (self.row)(item).first().is_some_and(|candidate| candidate.eq_ignore_ascii_case(name));
         let item = items.into_iter().find(is_meant).ok_or_else(|| {
             Failure::Refused(format!("there is no '{}'; `palisade {noun} list` shows the names", plain(name)))
         })?;

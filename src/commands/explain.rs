@@ -76,7 +76,7 @@ fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation
 /// packets.
 fn text(explained: &Explanation) -> Vec<String> {
     let mut lines = vec![explained.sentence.clone()];
-    lines.extend(explained.customers.iter().map(|own| own.sentence.clone()));
+    lines.extend(explained.customers.iter().map(|customer| customer.sentence.clone()));
     lines.push(String::new());
     lines.push(format!("Decided by: {}", explained.step));
     lines.extend(explained.passed.iter().map(|passed| format!("  not {}: {}", passed.step, passed.reason)));

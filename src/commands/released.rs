@@ -49,8 +49,8 @@ fn lost(released: &str, program: &Command) -> Vec<String> {
     {
         match kept.get(name) {
             None => lost.push(name.to_owned()),
-            Some(own) => {
-                let missing = words.split_whitespace().filter(|word| !own.contains(*word));
+            Some(items) => {
+                let missing = words.split_whitespace().filter(|word| !items.contains(*word));
                 lost.extend(missing.map(|word| format!("{name}: {word}")));
             }
         }

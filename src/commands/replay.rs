@@ -100,7 +100,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
     let is_before =
         |saved: &Header| saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at);
     let (header, mut folded) =
-        state::newest(history, &[], is_before).map(|(own, state)| (Some(own), state)).unwrap_or_default();
+        state::newest(history, &[], is_before).map(|(other_header, state)| (Some(other_header), state)).unwrap_or_default();
     let mut index = header.map(|header| header.last).unwrap_or_default();
     let mut progress = Progress::new(Unit::Entries);
     // Uncommitted entries may still be replaced.
@@ -122,7 +122,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
     // A state of the past has no attack log, and may have more than the log has now.
     let is_later = |saved: &Header| !saved.name.is_past && (index..=commit).contains(&saved.last);
     if let Some((_, later)) =
-        header.filter(|own| own.name.is_past).and_then(|_| state::newest(history, &[], is_later))
+        header.filter(|header| header.name.is_past).and_then(|_| state::newest(history, &[], is_later))
     {
         folded.views.forget(&later.views.forgotten());
         folded.views.share_attacks(&later.views.attacks);

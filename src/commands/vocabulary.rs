@@ -59,7 +59,7 @@ pub(super) fn add_aliases(command: Command, path: &str) -> Command {
 
 /// Whether a word means a noun.
 pub(super) fn means(word: &str, noun: &str) -> bool {
-    word == noun || OTHER_NOUNS.iter().any(|(own, others)| *own == noun && others.contains(&word))
+    word == noun || OTHER_NOUNS.iter().any(|(candidate, others)| *candidate == noun && others.contains(&word))
 }
 
 fn verb_of(word: &str) -> Option<&'static str> {
@@ -68,7 +68,7 @@ fn verb_of(word: &str) -> Option<&'static str> {
 
 /// The verbs that may be left out behind a noun, such as `list` behind `alerts`.
 pub(super) fn implied(noun: &str) -> &'static [&'static str] {
-    IMPLIED.iter().find(|(own, _)| *own == noun).map_or(&[], |(_, verbs)| verbs)
+    IMPLIED.iter().find(|(candidate, _)| *candidate == noun).map_or(&[], |(_, verbs)| verbs)
 }
 
 pub(super) fn is_implied(noun: &str, word: &str) -> bool {
@@ -81,7 +81,7 @@ pub(super) fn advice(noun: &str, word: &str) -> Option<&'static str> {
     ADVICE.lines().find_map(|line| {
         let (nouns, rest) = line.split_once(": ")?;
         let (verbs, advice) = rest.split_once(": ")?;
-        (nouns.split(", ").any(|own| own == noun) && verbs.split(' ').any(|own| own == verb))
+        (nouns.split(", ").any(|other_noun| other_noun == noun) && verbs.split(' ').any(|other_verb| other_verb == verb))
             .then_some(advice)
     })
 }
@@ -102,7 +102,7 @@ mod tests {
     fn every_noun_takes_every_verb_or_names_the_right_command() {
         let program = program();
         let mut nouns = walk::commands(&program);
-        nouns.retain(|(path, own)| path != "bench" && (own.has_subcommands() || !implied(path).is_empty()));
+        nouns.retain(|(path, command)| path != "bench" && (command.has_subcommands() || !implied(path).is_empty()));
         assert!(30 < nouns.len());
         for (noun, _) in nouns {
             for verb in VERBS.into_iter().flat_map(|(verb, other)| other.into_iter().chain([verb])) {

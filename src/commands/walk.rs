@@ -103,7 +103,7 @@ fn the_programs_help_has_every_command_in_one_group() {
     let mut program = program();
     let mut grouped = help::GROUPS.map(|(_, names)| names).concat();
     let mut all =
-        Vec::from_iter(program.get_subcommands().filter(|own| !own.is_hide_set()).map(Command::get_name));
+        Vec::from_iter(program.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name));
     grouped.sort_unstable();
     all.sort_unstable();
     assert_eq!(grouped, all);

@@ -126,7 +126,7 @@ impl Installation {
         let file = folder.join(CONFIGURATION);
         let text = crate::text_file::read_toml(&file).with_context(|| format!("read {}", file.display()))?;
         let config = crate::parse(&file, &text)?;
-        let is_in_place = self.configuration.canonicalize().is_ok_and(|own| own == file);
+        let is_in_place = self.configuration.canonicalize().is_ok_and(|path| path == file);
         if is_in_place && config.cluster.key.starts_with(self.keys()) {
             return Err(InstallError::Installed(self.keys()));
         }
@@ -240,7 +240,7 @@ impl Installation {
     /// A folder that `cluster init` made is root's alone. Folders with other names may hold more
     /// than Palisade's files, and stay closed; `palisade check` reports that.
     fn open_folder_to(&self, owner: &Metadata) {
-        let is_closed = |own: &Metadata| own.uid() != owner.uid() && own.mode() & 0o001 == 0;
+        let is_closed = |metadata: &Metadata| metadata.uid() != owner.uid() && metadata.mode() & 0o001 == 0;
         if self.folder().ends_with("palisade") && self.folder().metadata().as_ref().is_ok_and(is_closed) {
             drop(lchown(self.folder(), None, Some(owner.gid())));
             let _ = rustix::fs::chmod(self.folder(), rustix::fs::Mode::from_raw_mode(0o750));

@@ -37,10 +37,10 @@ struct ClusterSection {
 pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
     let line = format!("engines = {}\n", quoted(folder.to_str()?));
     let is_header =
-        |own: &str| own.split('#').next().is_some_and(|own| own.replace([' ', '\t'], "").trim() == "[vps]");
+        |candidate: &str| candidate.split('#').next().is_some_and(|candidate| candidate.replace([' ', '\t'], "").trim() == "[vps]");
     let lines = text.split_inclusive('\n');
     let in_section =
-        lines.map(|own| if is_header(own) { format!("{}\n{line}", own.trim_end()) } else { own.to_owned() });
+        lines.map(|candidate| if is_header(candidate) { format!("{}\n{line}", candidate.trim_end()) } else { candidate.to_owned() });
     let forms = [in_section.collect(), format!("{text}\n[vps]\n{line}"), format!("vps.{line}{text}")];
     forms.into_iter().find(|form: &String| form != text && toml::from_str::<toml::Table>(form).is_ok())
 }

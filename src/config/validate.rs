@@ -84,7 +84,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
     })?;
     let host = HostId::new(*file.host.id.get_ref());
     let cluster = context.cluster(host, &file)?;
-    let name = cluster.hosts.get(&host).map(|own| own.name.clone()).unwrap_or_default();
+    let name = cluster.hosts.get(&host).map(|config| config.name.clone()).unwrap_or_default();
     Ok(Config {
         file: path.to_owned(),
         host,

@@ -60,7 +60,7 @@ fn gateway_address(nic: &NicConfig) -> IpNet {
 pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<(), Problem> {
     let more = match nic.gateway {
         IpAddr::V6(_) => " nodad",
-        IpAddr::V4(own) if own.is_link_local() => " scope link",
+        IpAddr::V4(address) if address.is_link_local() => " scope link",
         IpAddr::V4(_) => "",
     };
     ip(&format!("address add {} dev {interface}{more}", gateway_address(nic))).map(drop)

@@ -45,7 +45,7 @@ pub(crate) fn search_path() -> OsString {
 /// The service's variables that name a proxy, in upper and in lower case.
 pub(crate) fn proxy_variables() -> impl Iterator<Item = (OsString, OsString)> {
     let names = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
-    std::env::vars_os().filter(move |(name, _)| names.iter().any(|own| name.eq_ignore_ascii_case(own)))
+    std::env::vars_os().filter(move |(name, _)| names.iter().any(|other_name| name.eq_ignore_ascii_case(other_name)))
 }
 
 /// Whether a program is installed.

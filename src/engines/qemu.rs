@@ -349,8 +349,8 @@ fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64,
 fn kernel_command_line(definition: &RunConfig) -> String {
     let (name, nic) = (&definition.name, Nic::name_of(0));
     let address = definition.nic.as_ref().map(|NicConfig { address, gateway, .. }| match address {
-        IpNet::V4(own) => format!(" ip={}::{gateway}:{}:{name}:{nic}:off", own.addr(), own.netmask()),
-        IpNet::V6(own) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{nic}:off", own.addr(), own.prefix_len()),
+        IpNet::V4(network) => format!(" ip={}::{gateway}:{}:{name}:{nic}:off", network.addr(), network.netmask()),
+        IpNet::V6(network) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{nic}:off", network.addr(), network.prefix_len()),
     });
     format!("console=ttyS0 quiet root=/dev/vda net.ifnames=0{}", address.unwrap_or_default())
 }

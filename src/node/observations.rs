@@ -318,7 +318,7 @@ impl Observations {
     /// The leader did not take it: it is to be sent again. What follows it has an answer of its
     /// own, so one that came out of order does not repeat the whole window.
     pub(super) fn not_taken(&mut self, ticket: Ticket) {
-        if let Some((_, waiting)) = self.window.iter_mut().find(|(own, _)| *own == ticket)
+        if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket)
             && waiting.committed.is_none()
         {
             waiting.sent = Sent::No;
@@ -335,7 +335,7 @@ impl Observations {
 
     /// The log has it there.
     pub(super) fn committed(&mut self, ticket: Ticket, index: LogIndex) {
-        if let Some((_, waiting)) = self.window.iter_mut().find(|(own, _)| *own == ticket) {
+        if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket) {
             waiting.committed = Some(index);
         }
     }
@@ -344,7 +344,7 @@ impl Observations {
     /// say). Its number must not be missing, or those behind it would wait for ever, so an empty
     /// one takes its place.
     pub(super) fn rejected(&mut self, ticket: Ticket) {
-        if let Some((_, waiting)) = self.window.iter_mut().find(|(own, _)| *own == ticket) {
+        if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket) {
             self.dropped += 1;
             waiting.command.body =
                 CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }));

@@ -213,7 +213,7 @@ fn write_as<D: Disk>(
     let (level, at, hash) = (folded.model.level(), folded.model.last_accepted_at(), state::hash(&frames));
     let header = Header { name, form: FORM, level, last, at, erased, hash };
     let attacks = folded.attack_frames().take_while(|_| !name.is_past);
-    let hash_of = |own: &Folded| projections::state_hash(&own.model, &own.views);
+    let hash_of = |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
     let written = state::write(disk, data, &header, frames.into_iter().map(Ok).chain(attacks));
     let installed = written.map_err(anyhow::Error::new).and_then(|()| {
         if !name.is_past {

@@ -115,7 +115,7 @@ impl Node {
         let span = tracing::debug_span!("decide", host = %self.identity.host, command_id = %command.id);
         let _entered = span.enter();
         let awaits_level =
-            self.speculation.as_ref().is_some_and(|own| self.awaits_due_level(&own.model, &command.body));
+            self.speculation.as_ref().is_some_and(|speculation| self.awaits_due_level(&speculation.model, &command.body));
         let Some(speculation) = &mut self.speculation else {
             return self.answer(requester, Outcome::Unknown, outputs);
         };

@@ -39,7 +39,7 @@ pub(super) fn g711_stream(answer: &str) -> Option<Stream> {
     let mut media = answer.lines().find_map(|line| line.strip_prefix("m=audio "))?.split(' ');
     let port = media.next()?.parse().ok().filter(|port| *port != 0)?;
     let payload_type =
-        media.filter_map(|format| format.parse().ok()).find(|own| [PCMU, PCMA].contains(own))?;
+        media.filter_map(|format| format.parse().ok()).find(|media| [PCMU, PCMA].contains(media))?;
     Some(Stream { port, payload_type })
 }
 

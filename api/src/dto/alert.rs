@@ -73,7 +73,7 @@ impl ComputeView<'_> {
         rights: &Rights,
     ) -> bool {
         let is_concerned =
-            || alert.servers.iter().any(|own| self.sees_servers_of(&own.customer, ended_at, rights));
+            || alert.servers.iter().any(|subject| self.sees_servers_of(&subject.customer, ended_at, rights));
         match providers_privilege(alert) {
             Some(privilege) => {
                 rights.has(privilege) || (alert.severity == Severity::Critical && is_concerned())
@@ -94,7 +94,7 @@ impl ComputeView<'_> {
         let sees = |customer: &str| self.sees_servers_of(customer, ended_at, rights);
         let until = self.views.mail.alerts.silenced_until(&alert.id, self.now).filter(|_| ended_at.is_none());
         let mut listed = alert.clone();
-        listed.servers.retain(|own| is_asked(own.id) && sees(&own.customer));
+        listed.servers.retain(|subject| is_asked(subject.id) && sees(&subject.customer));
         let rows = affected(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
         // With all its servers: its text has details only for a reader who sees each of them.
@@ -110,7 +110,7 @@ impl ComputeView<'_> {
         ClusterAlert {
             silenced_until: until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),
-            servers: listed.servers.iter().map(|own| ServerName::new(own.id, &own.name)).collect(),
+            servers: listed.servers.iter().map(|subject| ServerName::new(subject.id, &subject.name)).collect(),
             affected: rows.iter().map(|row| self.affected_server(row)).collect(),
             dismissible: is_recorded && AlertKind::of(alert).is_some_and(AlertKind::is_dismissible),
             ..shown

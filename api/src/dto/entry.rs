@@ -59,7 +59,7 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
 
 fn event(Recorded { observed_at, salt: _, event }: &Recorded, views: &ReadModels) -> EntryEvent {
     let mut seen = BTreeSet::new();
-    let about = subjects(event).into_iter().filter(|own| seen.insert(*own));
+    let about = subjects(event).into_iter().filter(|subject| seen.insert(*subject));
     let fields = event.fields().into_iter();
     EntryEvent {
         kind: event.kind().name().to_owned(),
@@ -70,7 +70,7 @@ fn event(Recorded { observed_at, salt: _, event }: &Recorded, views: &ReadModels
         },
         observed_at: (*observed_at).into(),
         sentence: views.hosts.describe(event),
-        subjects: about.take(MOST_FIELDS).map(|own| subject(own, views)).collect(),
+        subjects: about.take(MOST_FIELDS).map(|event_subject| subject(event_subject, views)).collect(),
         fields: fields
             .take(MOST_FIELDS)
             .map(|Field { name, value }| EntryField { name: name.to_owned(), value: field_value(value) })

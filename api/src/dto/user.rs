@@ -68,14 +68,14 @@ pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestam
     let in_own = OF_OWN_SYSTEMS.into_iter().filter(|one| rights.require_in_own(*one).is_ok());
     Me {
         name: name.to_owned(),
-        user: own.map(|own| user(own, rights, accounts, now)),
+        user: own.map(|other_user| user(other_user, rights, accounts, now)),
         privileges: Privilege::ALL.into_iter().filter(|one| rights.has(*one)).map(Into::into).collect(),
         customers: accounts.customers().filter(|name| rights.reaches(name)).map(str::to_owned).collect(),
         customer_privileges: in_own.map(Into::into).collect(),
         all_customers: rights.reaches_all(),
         must_set_up_second_factor: rights.lacks_second_factor,
         recovery_codes_left: own
-            .and_then(|own| own.totp.as_ref())
+            .and_then(|user| user.totp.as_ref())
             .map_or(0, |totp| totp.recovery_codes.len()),
         has_administrator: accounts.administrators().next().is_some(),
     }

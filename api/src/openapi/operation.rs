@@ -70,7 +70,7 @@ impl OperationDocs {
 
     fn parameters(&self, route: &Route, components: &Value) -> Vec<Value> {
         let is_own =
-            |name: &str| self.parameters.iter().any(|own| own["in"] == "path" && own["name"] == name);
+            |name: &str| self.parameters.iter().any(|parameter| parameter["in"] == "path" && parameter["name"] == name);
         let in_path = route.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         let in_path = in_path.filter(|name| !is_own(name)).map(|name| {
             let mut shared = components["parameters"].as_object().unwrap().iter();
@@ -78,9 +78,9 @@ impl OperationDocs {
             let (key, _) = found.unwrap_or_else(|| panic!("no parameter describes {name} in {}", route.path));
             reference("parameters", key)
         });
-        let own = self.parameters.iter().map(|own| match own.as_str() {
+        let own = self.parameters.iter().map(|parameter| match parameter.as_str() {
             Some(name) => reference("parameters", name),
-            None => own.clone(),
+            None => parameter.clone(),
         });
         let mut implied = match self.reads {
             None => vec![],

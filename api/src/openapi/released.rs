@@ -59,8 +59,8 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
     {
         match kept.get(name) {
             None => lost.push(name.to_owned()),
-            Some(own) => {
-                let missing = words.split_whitespace().filter(|word| !is_kept(word, own, &kept));
+            Some(items) => {
+                let missing = words.split_whitespace().filter(|word| !is_kept(word, items, &kept));
                 lost.extend(missing.map(|word| format!("{name}: {word}")));
             }
         }

@@ -102,7 +102,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 && host.is_none_or(|host| is_about(alert, host))
                 && servers.as_ref().is_none_or(|servers| {
                     (alert.subject.kind == SubjectKind::Server
-                        && alert.servers.iter().any(|own| is_named(own.id)))
+                        && alert.servers.iter().any(|subject| is_named(subject.id)))
                         || servers.values().any(|host| is_about(alert, *host))
                 })
                 && shown.sees_alert(alert, end, rights)

@@ -102,7 +102,7 @@ fn block_item(
     }
     let note = log_format::event::Text::note(&note);
     if !confirm {
-        let own = own.filter(|own| *own == source).map(|own| (own, format!("you are connected from {own}")));
+        let own = own.filter(|address| *address == source).map(|address| (address, format!("you are connected from {address}")));
         lock_out::check(own, server_at(source), "block it anyway")?;
     }
     Ok(BlockItem { source, seconds, note })

@@ -43,9 +43,9 @@ const SORTS: [(&str, (bool, Sort)); 8] = [
     ("servers", (false, |rows, order| sort_rows(rows, order, |row| row.servers))),
     ("users", (false, |rows, order| sort_rows(rows, order, |row| row.users))),
     ("trouble", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(rank)))),
-    ("phones", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|own| own.phones)))),
-    ("calls", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|own| own.calls)))),
-    ("alerts", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|own| own.alerts)))),
+    ("phones", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|health| health.phones)))),
+    ("calls", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|health| health.calls)))),
+    ("alerts", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|health| health.alerts)))),
 ];
 
 fn has_trouble(health: &Health) -> bool {
@@ -117,7 +117,7 @@ fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let row = |name: &str| Customer {
         name: name.to_owned(),
         display_name: shown.display_name(name),
-        contact: shown.text_about(name, |own| &own.contact),
+        contact: shown.text_about(name, |customer_described| &customer_described.contact),
         health: None,
         users: shown.views.accounts.member_count(name),
         servers: servers.get(name).copied().unwrap_or(0),
@@ -133,12 +133,12 @@ fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Custome
         shown.rows(shown.compute.servers().filter(|server| owned.contains_key(&server.profile.customer)));
     let failing_over = shown.failing_over(&servers, cluster);
     for server in servers {
-        if let Some(own) = owned.get_mut(&server.server.profile.customer) {
-            own.push(server);
+        if let Some(items) = owned.get_mut(&server.server.profile.customer) {
+            items.push(server);
         }
     }
     for row in rows.iter_mut() {
-        row.health = owned.get(&row.name).map(|own| health_of_rows(own, &failing_over));
+        row.health = owned.get(&row.name).map(|owned| health_of_rows(owned, &failing_over));
     }
     let [trouble, not_safe] =
         FILTERS.map(|(_, keeps)| rows.iter().filter(|row| row.health.as_ref().is_some_and(keeps)).count());

@@ -64,7 +64,7 @@ async fn answer(
         Err(error) => Err(error),
     };
     let (status, code) = match &answer {
-        Ok(answer) => (answer.status(), answer.extensions().get::<Unsuccessful>().map_or("", |own| own.0)),
+        Ok(answer) => (answer.status(), answer.extensions().get::<Unsuccessful>().map_or("", |unsuccessful| unsuccessful.0)),
         Err(error) => (error.status(), error.code()),
     };
     trace(route, request_id.as_str(), name.as_deref(), &note, code);

@@ -65,7 +65,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             .items;
         if external {
             let hosted =
-                BTreeSet::from_iter(views.compute.servers_with_address().map(|(own, _)| IpNet::from(own)));
+                BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| IpNet::from(address)));
             found.retain(|(network, _)| !hosted.contains(network));
         }
         let row = |(network, named): (IpNet, _)| {

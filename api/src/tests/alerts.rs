@@ -162,7 +162,7 @@ async fn the_host_picks_the_alerts_that_a_page_needs() {
     ] {
         let found = provider.get(&format!("/api/v1/alerts?kind=server-silent&{query}")).await.ok();
         let names =
-            found["items"].as_array().unwrap().iter().map(|own| own["subject"]["name"].as_str().unwrap());
+            found["items"].as_array().unwrap().iter().map(|candidate| candidate["subject"]["name"].as_str().unwrap());
         assert_eq!(Vec::from_iter(names), expected, "{query}");
     }
     let refused = provider.get("/api/v1/alerts?kind=silent").await;

@@ -65,7 +65,7 @@ fn every_code_is_documented_and_every_reference_resolves() {
     }
     // All other codes are those of rules, which `rejection` repeats.
     let rejected = &document["components"]["schemas"]["Problem"]["properties"]["rejection"]["enum"];
-    let is_own = |code: &Value| Code::ALL.iter().any(|own| *code == own.text());
+    let is_own = |code: &Value| Code::ALL.iter().any(|other_code| *code == other_code.text());
     for code in codes.iter().filter(|code| !is_own(code)) {
         assert!(rejected.as_array().unwrap().contains(code), "{code}");
     }

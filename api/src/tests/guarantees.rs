@@ -10,8 +10,8 @@ use crate::routes::{PREFIX, routes};
 
 /// The names of an operation's parameters, in lower case.
 fn parameters(document: &Value, operation: &Value) -> Vec<String> {
-    let name = |own: &Value| {
-        let own = own["$ref"].as_str().map_or(own, |path| document.pointer(&path[1..]).unwrap());
+    let name = |candidate: &Value| {
+        let own = candidate["$ref"].as_str().map_or(candidate, |path| document.pointer(&path[1..]).unwrap());
         own["name"].as_str().unwrap().to_lowercase()
     };
     operation["parameters"].as_array().into_iter().flatten().map(name).collect()

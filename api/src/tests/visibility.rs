@@ -37,9 +37,9 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
         let body = viewer.get(&format!("{PREFIX}{path}")).await.body;
         assert!(!body.contains("bank"), "{path}: {body}");
     }
-    for (path, own) in [("log?per=200", "pbx1"), ("outbox", "noc@a.net"), ("schedules", "pbx1")] {
+    for (path, candidate) in [("log?per=200", "pbx1"), ("outbox", "noc@a.net"), ("schedules", "pbx1")] {
         let path = format!("/api/v1/{path}");
-        assert!(viewer.get(&path).await.body.contains(own), "{path}");
+        assert!(viewer.get(&path).await.body.contains(candidate), "{path}");
         assert!(host.local().get(&path).await.body.contains("bank"), "{path}");
     }
     assert!(viewer.get("/api/v1/outbox/1").await.body.contains("the outbox has no mail"));

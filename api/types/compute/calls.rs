@@ -83,7 +83,7 @@ impl CallRecord {
             self.loss_percent,
             self.jitter_ms,
         ];
-        out.push_str(&values.map(|value| value.map(|own| own.to_string()).unwrap_or_default()).join(","));
+        out.push_str(&values.map(|value| value.map(|measurement| measurement.to_string()).unwrap_or_default()).join(","));
         out.push('\n');
     }
 }

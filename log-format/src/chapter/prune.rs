@@ -83,14 +83,14 @@ impl<F: DiskFile> Pruner<F> {
                     self.end_run()?;
                     self.file.push(payload, event.leaf(payload))?;
                 }
-                None => split.subtree_at(event.ordinal).into_iter().for_each(|own| self.erase(own)),
+                None => split.subtree_at(event.ordinal).into_iter().for_each(|subtree| self.erase(subtree)),
             }
         }
         Ok(())
     }
 
     fn erase(&mut self, mut subtree: Subtree) {
-        let end = self.file.leaves() + self.run.iter().chain([&subtree]).map(|own| own.leaves()).sum::<u64>();
+        let end = self.file.leaves() + self.run.iter().chain([&subtree]).map(|other_subtree| other_subtree.leaves()).sum::<u64>();
         while let Some(left) =
             self.run.pop_if(|left| left.height == subtree.height && end.is_multiple_of(2 * left.leaves()))
         {

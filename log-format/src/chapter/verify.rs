@@ -55,7 +55,7 @@ pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<Verified
             match (payload, classes.get_mut(class_place(event.class))) {
                 (Some(payload), Some(tree)) => tree.push(event.leaf(payload)),
                 (None, Some(tree)) => {
-                    split.subtree_at(event.ordinal).into_iter().for_each(|own| tree.push_subtree(own));
+                    split.subtree_at(event.ordinal).into_iter().for_each(|subtree| tree.push_subtree(subtree));
                     checked.erased += 1;
                 }
                 (_, None) => checked.erased += 1,

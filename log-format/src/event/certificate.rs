@@ -116,7 +116,7 @@ impl CertificateIssued {
         let share = self
             .serial
             .get(self.serial.len().saturating_sub(2)..)
-            .and_then(|own| u8::from_str_radix(own, 16).ok());
+            .and_then(|serial| u8::from_str_radix(serial, 16).ok());
         let chosen =
             window.start.after(window.end.since(window.start) / 256 * u32::from(share.unwrap_or_default()));
         let is_too_late = self.renew_at.after(self.expires_at.since(self.renew_at) / 2) < chosen;

@@ -44,10 +44,10 @@ impl Event {
     pub fn expires(&self) -> bool {
         if let Self::Denylist(event) = self {
             return match event {
-                DenylistEvent::AddressBlocked(own) => matches!(own.reason, BlockReason::Attack { .. }),
-                DenylistEvent::AddressDenied(own) => matches!(own.reason, DenyReason::Threshold { .. }),
-                DenylistEvent::AddressReleased(own) => own.cause == ReleaseCause::Expired,
-                DenylistEvent::AddressDelisted(own) => own.cause == ReleaseCause::Expired,
+                DenylistEvent::AddressBlocked(address_blocked) => matches!(address_blocked.reason, BlockReason::Attack { .. }),
+                DenylistEvent::AddressDenied(address_denied) => matches!(address_denied.reason, DenyReason::Threshold { .. }),
+                DenylistEvent::AddressReleased(address_released) => address_released.cause == ReleaseCause::Expired,
+                DenylistEvent::AddressDelisted(address_delisted) => address_delisted.cause == ReleaseCause::Expired,
                 DenylistEvent::AddressAllowed(_) => false,
             };
         }

@@ -90,7 +90,7 @@ pub struct PathProbed {
 impl PathProbed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let GuestPath { gateway, filter, peers, .. } = &self.path;
-        let hosts = |is_heard| peers.iter().filter(move |own| own.1 == is_heard).map(|own| own.0);
+        let hosts = |is_heard| peers.iter().filter(move |peer| peer.1 == is_heard).map(|peer| peer.0);
         out.word("host", self.host);
         out.string("network", &self.network);
         out.string("gateway", &gateway.map(|mac| mac.to_string()).unwrap_or_default());

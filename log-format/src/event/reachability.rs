@@ -59,13 +59,13 @@ impl Reachability {
 
     /// The outside address with its forwards.
     pub fn outside(&self) -> Option<&OutsideAddress> {
-        self.forwards.as_ref().map(|own| &own.outside)
+        self.forwards.as_ref().map(|forwards| &forwards.outside)
     }
 
     /// Keeps the forwards for which `stays` is true, given their address.
     pub fn retain_forwards(&mut self, mut stays: impl FnMut(IpAddr, &Forward) -> bool) {
         self.forwards.take_if(|Forwards { outside: OutsideAddress { address, forwards }, .. }| {
-            forwards.retain(|own| stays(*address, own));
+            forwards.retain(|forward| stays(*address, forward));
             forwards.is_empty()
         });
     }

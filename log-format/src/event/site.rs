@@ -84,7 +84,7 @@ impl SiteDefined {
                 out.list("quota_bytes", policy.quota_bytes.iter());
                 out.word("keep_days", policy.keep_days);
                 out.list("invited_until", policy.invitation.iter().map(|(_, until)| until));
-                let networks = policy.networks.iter().map(|(theirs, own)| format!("{theirs}/{own}"));
+                let networks = policy.networks.iter().map(|(theirs, network)| format!("{theirs}/{network}"));
                 out.strings("networks", &Vec::from_iter(networks));
             }
         }
@@ -284,7 +284,7 @@ impl SourceServerSet {
             out.string("customer", &settings.customer);
             out.list(
                 "addresses",
-                settings.nics.iter().flat_map(|nic| &nic.addresses).map(|own| own.address),
+                settings.nics.iter().flat_map(|nic| &nic.addresses).map(|nic| nic.address),
             );
         }
         out.word("stopped_here", self.is_stopped_here);

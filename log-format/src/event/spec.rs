@@ -109,7 +109,7 @@ impl ServerSpec {
 
     /// Whether one of the server's cards has this address.
     pub fn has_address(&self, address: IpAddr) -> bool {
-        self.addresses().any(|own| own.address == address)
+        self.addresses().any(|nic_address| nic_address.address == address)
     }
 
     /// What happens to packets that the server sends with a foreign address.
@@ -124,7 +124,7 @@ impl ServerSpec {
 
     /// The addresses that are in `self` but not in `other`.
     pub fn addresses_beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = IpAddr> {
-        self.addresses().map(|own| own.address).filter(|address| !other.has_address(*address))
+        self.addresses().map(|address| address.address).filter(|address| !other.has_address(*address))
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
@@ -142,14 +142,14 @@ impl ServerSpec {
         out.word("memory_bytes", self.memory_bytes);
         out.word("may_emulate", self.may_emulate);
         out.word("grace_seconds", self.grace_seconds);
-        out.string("network", primary.map_or("", |own| &own.network));
-        out.string("address", &primary.map(|own| own.address.to_string()).unwrap_or_default());
+        out.string("network", primary.map_or("", |address| &address.network));
+        out.string("address", &primary.map(|address| address.address.to_string()).unwrap_or_default());
         out.string("mac", &self.nics.first().map(|nic| nic.mac.to_string()).unwrap_or_default());
         if [self, other].iter().any(|spec| spec.addresses().nth(1).is_some()) {
             let nics = || self.nics.iter().map(|nic| (nic.name(), nic));
             out.list("cards", nics().map(|(name, nic)| format!("{name}/{}", nic.mac)));
             let addresses = nics().flat_map(|(name, nic)| {
-                nic.addresses.iter().map(move |own| format!("{name}/{}", own.address))
+                nic.addresses.iter().map(move |address| format!("{name}/{}", address.address))
             });
             out.list("addresses", addresses);
         }

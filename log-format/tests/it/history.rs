@@ -200,7 +200,7 @@ fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
 #[test]
 fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
     for (operation, after) in
-        [Operation::Write, Operation::Rename].into_iter().flat_map(|own| [(own, 0), (own, 1)])
+        [Operation::Write, Operation::Rename].into_iter().flat_map(|other_operation| [(other_operation, 0), (other_operation, 1)])
     {
         let (host, seal) = with_old_routine();
         host.disk.inject(Fault { operation, after, kind: ErrorKind::Other });
@@ -220,9 +220,9 @@ fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
         let envelope =
             Envelope::decode(&Envelope { events, ..samples::envelope() }.encode().unwrap()).unwrap();
         assert!(
-            envelope.events.iter().all(|own| own.event.fields() == Event::from(described.clone()).fields())
+            envelope.events.iter().all(|recorded| recorded.event.fields() == Event::from(described.clone()).fields())
         );
-        Vec::from_iter(envelope.events.iter().map(|own| (own.class(), format!("{own:?}").contains("Ana"))))
+        Vec::from_iter(envelope.events.iter().map(|recorded| (recorded.class(), format!("{recorded:?}").contains("Ana"))))
     };
     assert_eq!(stored(16), [(Class::Audit, true)]);
     assert_eq!(stored(17), [(Class::Attack, true), (Class::Audit, false)]);

@@ -193,10 +193,10 @@ impl Agent {
 
     /// Asks the gateways that are due, those first that have waited longest.
     fn ask_gateways(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
-        let kept = held.iter().filter(|own| !self.source_side.is_replaced(own));
-        let with_servers = BTreeSet::from_iter(kept.clone().map(|own| own.network.as_str()));
+        let kept = held.iter().filter(|rules| !self.source_side.is_replaced(rules));
+        let with_servers = BTreeSet::from_iter(kept.clone().map(|rules| rules.network.as_str()));
         let mut followed_closely = self.standby_side.urgent_networks(now);
-        followed_closely.extend(kept.filter(|own| !own.gate.is_open(now)).map(|own| own.network.as_str()));
+        followed_closely.extend(kept.filter(|rules| !rules.gate.is_open(now)).map(|rules| rules.network.as_str()));
         let mut due = Vec::new();
         for probe in self.probes.values_mut().filter(|probe| !probe.network.is_unshared) {
             let has_servers = with_servers.contains(probe.network.name.as_str());
@@ -226,7 +226,7 @@ impl Agent {
     /// A frame has arrived on the network with this name. A notice has a valid signature.
     pub fn hear(&mut self, (name, frame): (&str, &Frame), held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
         let Some(probe) = self.probes.get_mut(name) else { return };
-        let own = held.iter().filter(|own| own.network == name);
+        let own = held.iter().filter(|rules| rules.network == name);
         match frame {
             Frame::WhoHas(..) | Frame::WhoServes(..) => {}
             // The bridge floods the host's own broadcasts to the probe port, too.
@@ -242,13 +242,13 @@ impl Agent {
             Frame::Has(address, mac) if *address == probe.network.gateway => {
                 let Some(asked_at) = probe.hear_gateway(*mac, now) else { return };
                 // The lease counts from the question, so a late answer gives no extra time.
-                let open = own.filter(|own| own.gate.is_open(now));
-                acts.extend(open.map(|own| AgentAction::Renew(own.server, asked_at)));
+                let open = own.filter(|rules| rules.gate.is_open(now));
+                acts.extend(open.map(|rules| AgentAction::Renew(rules.server, asked_at)));
             }
             // A router with proxy ARP answers for any address.
             Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
             Frame::Has(address, mac) => {
-                own.filter(|own| own.address == *address).for_each(|own| self.source_side.note_rival(own, now));
+                own.filter(|rules| rules.address == *address).for_each(|rules| self.source_side.note_rival(rules, now));
                 let is_meant = |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
                 self.standby_side.answered(is_meant, AnsweredBy::Server, now);
             }
@@ -259,14 +259,14 @@ impl Agent {
             }
             Frame::NoticeKind(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
                 let named =
-                    |own: &'_ LocalServer| servers.iter().find(|(server, _)| *server == own.server).map(|named| named.1);
+                    |rules: &'_ LocalServer| servers.iter().find(|(server, _)| *server == rules.server).map(|named| named.1);
                 let is_reached = probe.gateway.is_reached(now);
-                let is_here = |own: &&LocalServer| {
-                    named(own).filter(|_| *host == self.host).is_some_and(|epoch| {
-                        self.source_side.is_here(own, (*notice, epoch), (is_reached, now), acts)
+                let is_here = |rules: &&LocalServer| {
+                    named(rules).filter(|_| *host == self.host).is_some_and(|epoch| {
+                        self.source_side.is_here(rules, (*notice, epoch), (is_reached, now), acts)
                     })
                 };
-                let here = Vec::from_iter(own.filter(is_here).map(|own| (own.server, own.gate.epoch)));
+                let here = Vec::from_iter(own.filter(is_here).map(|rules| (rules.server, rules.gate.epoch)));
                 if !here.is_empty() {
                     acts.push(AgentAction::Send(name.to_owned(), Frame::NoticeKind(NoticeKind::Here, self.host, here)));
                 }

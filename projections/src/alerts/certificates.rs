@@ -12,14 +12,14 @@ use crate::read::{Hosting, moment};
 const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let is_needed = |own: &Certificate<'_>| {
-        own.server.is_none_or(|server| server.is_on || shown.compute.taken_over_by(server.id).is_some())
+    let is_needed = |certificate: &Certificate<'_>| {
+        certificate.server.is_none_or(|server| server.is_on || shown.compute.taken_over_by(server.id).is_some())
     };
-    for own in shown.compute.certificates().filter(is_needed) {
-        let Some(name) = own.names.first() else { continue };
+    for certificate in shown.compute.certificates().filter(is_needed) {
+        let Some(name) = certificate.names.first() else { continue };
         let about =
-            || own.server.map_or_else(|| AlertTarget::named(SubjectKind::Cluster, name, name), AlertTarget::server);
-        match (not_issued(shown, own, name, about), own.installed().map(|own| &own.problem)) {
+            || certificate.server.map_or_else(|| AlertTarget::named(SubjectKind::Cluster, name, name), AlertTarget::server);
+        match (not_issued(shown, certificate, name, about), certificate.installed().map(|certificate_installed| &certificate_installed.problem)) {
             (Some(alert), _) => findings.found.push(alert),
             (None, Some(Some(problem))) => {
                 let text = format!("{} does not present its newest certificate", about().name());
@@ -28,7 +28,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
                     .found
                     .push(with_error(about().alert(AlertKind::CertificateFailing, &text, remedy), problem));
             }
-            (None, None) if own.server.is_some() => {
+            (None, None) if certificate.server.is_some() => {
                 findings.undecided.extend(
                     [AlertKind::CertificateFailing, AlertKind::CertificateExpired]
                         .map(|kind| about().id(kind)),

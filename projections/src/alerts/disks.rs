@@ -69,7 +69,7 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
         PoolFlaw::Damaged(files) => {
             let named = |DamagedFile { server, path, is_copy }: &DamagedFile| {
                 let owner =
-                    shown.compute.server(*server).map_or("an image or a removed server", |own| &own.profile.name);
+                    shown.compute.server(*server).map_or("an image or a removed server", |server| &server.profile.name);
                 format!("{path:?} of {}{owner}", if *is_copy { "a snapshot of " } else { "" })
             };
             let list =
@@ -81,7 +81,7 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
             let found = alert(AlertKind::PoolDamaged, format!("the pool {pool} cannot read {list}"), remedy);
             with_servers(
                 found,
-                shown.compute.servers().filter(|server| files.iter().any(|own| own.server == server.id)),
+                shown.compute.servers().filter(|server| files.iter().any(|file| file.server == server.id)),
             )
         }
     }

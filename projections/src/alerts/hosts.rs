@@ -46,7 +46,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         let is_noticed = |alert: &Alert| {
             noticed.iter().any(|danger| danger.host == host.id && AlertKind::of(alert) == Some(danger.kind))
         };
-        findings.found.extend(troubles.chain(tests(&about, host, shown.now).filter(|own| !is_noticed(own))));
+        findings.found.extend(troubles.chain(tests(&about, host, shown.now).filter(|alert| !is_noticed(alert))));
         findings.found.extend(engines(shown, &about, host.id));
         disk(&about, status, findings);
     }

@@ -131,7 +131,7 @@ impl OffNetwork {
 
 /// Why a server is off the network, by the log and by what its host has seen of its port.
 pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>) -> Option<OffNetwork> {
-    let may_be_there = || compute.answer_of(server.id).map_or(compute.is_kept_by_gateway(server), |own| own.0);
+    let may_be_there = || compute.answer_of(server.id).map_or(compute.is_kept_by_gateway(server), |entry| entry.0);
     let has_no_lease = compute.down_since(server.place.host).is_some()
         && compute.is_leased(server)
         && compute.has_lease(server)
@@ -214,10 +214,10 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
     match alert.subject.kind {
         SubjectKind::Pool => facts.pools.is_none(),
         SubjectKind::Server => {
-            alert.servers.first().and_then(|own| shown.compute.server(own.id)).is_some_and(|server| {
+            alert.servers.first().and_then(|subject| shown.compute.server(subject.id)).is_some_and(|server| {
                 // A task may start it again, with the same troubles.
                 let may_run = server.is_on || shown.compute.open_tasks().any(|task| task.server() == Some(server.id));
-                server.place.host != this || (may_run && facts.servers.iter().all(|own| own.id != server.id))
+                server.place.host != this || (may_run && facts.servers.iter().all(|server_facts| server_facts.id != server.id))
             })
         }
         SubjectKind::System => {

@@ -92,7 +92,7 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
         || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&server.place))
     {
         let has_fault = |host| shown.compute.faults_of(host).next().is_some();
-        return shown.compute.sharing_hosts(server).any(|own| has_fault(own.host));
+        return shown.compute.sharing_hosts(server).any(|recovery| has_fault(recovery.host));
     }
     let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&server.id));
     (is_at_work(gap) || gap == GapKind::OldReplica)

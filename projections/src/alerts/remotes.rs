@@ -30,7 +30,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     }
     for (name, state) in shown.compute.repositories() {
         let Some(alert) = failing(shown, name, state) else { continue };
-        let is_explained = shown.compute.dataset(name).is_some_and(|own| !is_working(shown, own.place.host));
+        let is_explained = shown.compute.dataset(name).is_some_and(|dataset| !is_working(shown, dataset.place.host));
         findings.add(alert, is_explained);
     }
 }

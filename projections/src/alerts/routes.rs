@@ -78,7 +78,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
             .extend([tunnel(shown, &about, host), route(shown, &about, host)].into_iter().flatten());
     }
     for network in
-        compute.networks().filter(|own| !compute.awaits_bridge(own) && compute.ends_at_each_host(own))
+        compute.networks().filter(|server_network| !compute.awaits_bridge(server_network) && compute.ends_at_each_host(server_network))
     {
         findings.found.extend(split(shown, network));
     }
@@ -149,9 +149,9 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
 
 /// Both ends see a tunnel fail, and one alert is enough.
 fn tunnel(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let rank = |own: HostId| (shown.compute.beyond_tunnels(own).count(), own);
+    let rank = |host_id: HostId| (shown.compute.beyond_tunnels(host_id).count(), host_id);
     let is_told =
-        |peer: HostId| rank(host) < rank(peer) && shown.compute.beyond_tunnels(peer).any(|own| own == host);
+        |peer: HostId| rank(host) < rank(peer) && shown.compute.beyond_tunnels(peer).any(|host_id| host_id == host);
     let peers = Vec::from_iter(
         shown.compute.beyond_tunnels(host).filter(|peer| !is_told(*peer)).map(|peer| shown.host_name(peer)),
     );
@@ -173,7 +173,7 @@ fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert>
     let compute = shown.compute;
     let network = compute
         .networks()
-        .find(|own| compute.lacks_route(host, own) && compute.follows(own) != AddressFailover::No)?;
+        .find(|server_network| compute.lacks_route(host, server_network) && compute.follows(server_network) != AddressFailover::No)?;
     let obstacle = compute.why_cannot_route(network);
     let (what, remedy) = obstacle.split_once("; ")?;
     Some(about.alert(

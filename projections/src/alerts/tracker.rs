@@ -108,9 +108,9 @@ impl Tracker {
         );
         // Troubles of one kind that are due soon after each other mostly have one cause, so they
         // share a mail.
-        let begin = |(alert, first, own): &(&Alert, Timestamp, Timestamp)| {
+        let begin = |(alert, first, time): &(&Alert, Timestamp, Timestamp)| {
             let since = if alert.since == Timestamp::ZERO { *first } else { alert.since };
-            (due.contains(&alert.kind) && own.since(now) <= TOGETHER).then(|| Alert {
+            (due.contains(&alert.kind) && time.since(now) <= TOGETHER).then(|| Alert {
                 since,
                 reporter: self.reporter,
                 ..(*alert).clone()

@@ -102,7 +102,7 @@ impl Filter {
         let author = Author::of(envelope, main);
         let is_mentioned = match &self.search_terms {
             Some(SearchTerm::Network(asked)) => {
-                networks(envelope, &author).iter().any(|own| asked.contains(own) || own.contains(asked))
+                networks(envelope, &author).iter().any(|network| asked.contains(network) || network.contains(asked))
             }
             Some(SearchTerm::Text(_)) | None => true,
         };
@@ -115,7 +115,7 @@ impl Filter {
             customers(envelope, main, &author) == [name.as_str()]
                 || (main.kind() != Kind::CustomerDescribed
                     && named.peek().is_some()
-                    && named.all(|own| own == name))
+                    && named.all(|named| named == name))
         };
         is_mentioned
             && self.of.as_ref().is_none_or(is_about)
@@ -145,7 +145,7 @@ impl Filter {
                 record.action.contains(text)
                     || targets
                         .chain(others.into_iter().flatten())
-                        .any(|own| composed(&own.to_lowercase()).contains(text))
+                        .any(|target| composed(&target.to_lowercase()).contains(text))
             }
             Some(SearchTerm::Network(_)) | None => true,
         }

@@ -53,7 +53,7 @@ fn edited_resource(event: &Event) -> Option<String> {
     match (subjects(event).first(), target.kind) {
         (_, "address") if matches!(event, Event::Denylist(_)) => Some("lists".to_owned()),
         (Some(EventSubject::Address(_)), _) => {
-            crate::subjects::named_customers(event).next().map(|own| format!("lists {own}"))
+            crate::subjects::named_customers(event).next().map(|customer| format!("lists {customer}"))
         }
         // The audit log calls the network of a fence or a route so.
         (_, "name") => named("network"),

@@ -39,7 +39,7 @@ impl Writer<'_> {
         let (of_servers, of_hosts): (Vec<_>, Vec<_>) =
             own.partition(|alert| alert.subject.kind == SubjectKind::Server);
         let outages = self.views.compute.outages();
-        let is_down = |alert: &&Alert| alert.servers.iter().any(|own| outages.open_of(own.id).is_some());
+        let is_down = |alert: &&Alert| alert.servers.iter().any(|subject| outages.open_of(subject.id).is_some());
         match of_hosts.iter().find(is_down).or(of_hosts.first().filter(|_| of_servers.is_empty())) {
             Some(alert) if !is_over => self.servers_down(&Vec::from_iter(&alert.servers), alert.since, at),
             Some(_) | None => self.alerts(&of_servers, is_over, at),

@@ -18,7 +18,7 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     let is_in_doubt =
         |task: &&Task| task.controls_start_and_stop() && task.work != TaskKind::Restart && !is_waiting(task);
     let in_doubt = BTreeSet::from_iter(compute.open_tasks().filter(is_in_doubt).filter_map(Task::server));
-    let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|own| compute.sent_to(&own.site.name)));
+    let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|site| compute.sent_to(&site.site.name)));
     let entry = |server: &Server| {
         let (pool, exclusivity) = if server.place.host == host {
             let is_copied = compute.is_leased(server) || at_sites.contains(&server.id);

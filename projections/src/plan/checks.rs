@@ -47,14 +47,14 @@ pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest>
 /// site, because a telephone system may listen on those alone.
 fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
     let mut definition = run_config(compute, profile, pool);
-    let own = || profile.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |own| (nic, own)));
-    let is_known = |own: &NicAddress| {
-        compute.network(&own.network).is_some_and(|known| known.range.contains(&own.address))
+    let own = || profile.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
+    let is_known = |address: &NicAddress| {
+        compute.network(&address.network).is_some_and(|known| known.range.contains(&address.address))
     };
-    if !own().all(|(_, own)| is_known(own)) {
-        let mut nics = own().filter_map(|(nic, own)| {
-            let address = IpNet::new(own.address, if own.address.is_ipv4() { 24 } else { 64 }).ok()?;
-            let gateway = address.hosts().skip(1).find(|other| *other != own.address)?;
+    if !own().all(|(_, address)| is_known(address)) {
+        let mut nics = own().filter_map(|(nic, nic_address)| {
+            let address = IpNet::new(nic_address.address, if nic_address.address.is_ipv4() { 24 } else { 64 }).ok()?;
+            let gateway = address.hosts().skip(1).find(|other| *other != nic_address.address)?;
             let Nic { mac, number, .. } = *nic;
             Some(NicConfig {
                 bridge: None,

@@ -323,7 +323,7 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         addresses.map(|address| (address, to.of_address(address))).collect();
     let mut denied = list_difference(&from.denied, &to.denied);
     let stay = addresses.keys().map(|address| IpNet::from(*address));
-    denied.extend(stay.filter(|own| to.denied.contains(own)).map(|own| (own, Membership::Listed)));
+    denied.extend(stay.filter(|network| to.denied.contains(network)).map(|network| (network, Membership::Listed)));
     let sources = from.at_systems.keys().chain(to.at_systems.keys());
     let sources = sources.filter(|source| from.at_systems.get(*source) != to.at_systems.get(*source));
     FirewallChange {

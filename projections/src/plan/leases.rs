@@ -449,7 +449,7 @@ impl Leases {
                 self.unrenewed_since = None;
                 // A kernel that cannot unplug knows no gateway either.
                 let is_arming =
-                    |id| at.compute.fence_of(id).is_some_and(|own| own.stage == FenceStage::Arming);
+                    |id| at.compute.fence_of(id).is_some_and(|fence| fence.stage == FenceStage::Arming);
                 staged.retain(|(id, _)| self.unplugs == Some(true) || !is_arming(*id));
                 if !staged.is_empty() {
                     effects.push(Effect::Report(Report::Fencing(FencingReport::Staged(staged))));

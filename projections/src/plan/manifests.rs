@@ -71,14 +71,14 @@ impl Manifests<'_> {
     }
 
     fn of_spec(self, id: ServerId, spec: &ServerSpec, taken_at: Timestamp) -> Manifest {
-        let address = |own: &NicAddress| {
+        let address = |nic_address: &NicAddress| {
             let network =
-                self.compute.network(&own.network).filter(|network| network.range.contains(&own.address));
+                self.compute.network(&nic_address.network).filter(|network| network.range.contains(&nic_address.address));
             let with_prefix =
-                network.and_then(|network| IpNet::new(own.address, network.range.prefix_len()).ok());
+                network.and_then(|network| IpNet::new(nic_address.address, network.range.prefix_len()).ok());
             ManifestAddress {
-                network: own.network.clone(),
-                address: with_prefix.unwrap_or_else(|| own.address.into()),
+                network: nic_address.network.clone(),
+                address: with_prefix.unwrap_or_else(|| nic_address.address.into()),
                 gateway: network.map(|network| network.gateway),
             }
         };

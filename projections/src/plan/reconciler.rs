@@ -253,7 +253,7 @@ impl Reconciler {
                 }
                 Stage::Waits(_) | Stage::AwaitsRenewal(_) => {
                     // A server may be switched off while the step that starts it waits.
-                    let starts = |own: &PlannedAction| matches!(own.action, Action::StartLeased(_));
+                    let starts = |action: &PlannedAction| matches!(action.action, Action::StartLeased(_));
                     wanted.is_some_and(|wanted| {
                         if is_power { **wanted == *known } else { starts(wanted) || !starts(known) }
                     })

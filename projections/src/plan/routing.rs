@@ -59,15 +59,15 @@ pub fn routing(
             servers,
         }
     };
-    let forwarded = |(server, own): (&Server, &Forwards)| {
+    let forwarded = |(server, forwards): (&Server, &Forwards)| {
         let holder =
-            compute.forwarding_host(own).filter(|holder| [*holder, server.place.host].contains(&host))?;
+            compute.forwarding_host(forwards).filter(|holder| [*holder, server.place.host].contains(&host))?;
         let (_, address) = compute.inside_address(server)?;
         Some(ForwardedServer {
             address,
-            outside: own.outside.clone(),
+            outside: forwards.outside.clone(),
             holder,
-            is_at_host: own.host.is_some(),
+            is_at_host: forwards.host.is_some(),
         })
     };
     let with_nat = compute.networks().filter(|network| compute.services_of(network).has_nat);
@@ -127,8 +127,8 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
         } else {
             compute
                 .servers_behind(address)
-                .filter(|own| own.place.host == host)
-                .find_map(|own| compute.inside_address(own))?
+                .filter(|other_server| other_server.place.host == host)
+                .find_map(|other_server| compute.inside_address(other_server))?
                 .0
         };
         let routing = compute.routing_of(network);
@@ -151,7 +151,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     let mut claims =
         Vec::from_iter(compute.holders().filter(|(_, holder)| holder.host == host).filter_map(claim));
     let priority = |id: &_| compute.server(*id).map(|server| server.profile.priority());
-    claims.sort_by_cached_key(|own| Reverse(own.servers.iter().filter_map(priority).max()));
+    claims.sort_by_cached_key(|claim| Reverse(claim.servers.iter().filter_map(priority).max()));
     claims
 }
 
@@ -171,7 +171,7 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) 
     let faults = known
         .chain(&found)
         .filter_map(|fault| compute.fault_report(host, fault.clone(), found.contains(fault)));
-    let hooks = BTreeSet::from_iter(compute.networks().filter_map(|own| compute.routing_of(own).on_move));
+    let hooks = BTreeSet::from_iter(compute.networks().filter_map(|network| compute.routing_of(network).on_move));
     let limits = hooks.into_iter().filter_map(|hook| {
         let limit = seen.hook_limits.iter().find(|(name, _)| *name == hook).map(|(_, limit)| *limit);
         compute.is_hook_limit_unrecorded(host, &hook, limit).then_some(Report::HookLimit(hook, limit))

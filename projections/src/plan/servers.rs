@@ -211,7 +211,7 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     let powers = own
         .filter_map(|server| plan_power_action(compute, server, running?.iter().find(|found| found.server == server.id)));
     let own =
-        compute.leftovers().filter(|(own, _)| own.place.host == host && !compute.awaits_pool(&own.place));
+        compute.leftovers().filter(|(leftover, _)| leftover.place.host == host && !compute.awaits_pool(&leftover.place));
     let routines = compute
         .routines()
         .filter(|(server, routine)| routine.from.host == host && !shared::is_volume_in_doubt(compute, *server));
@@ -633,7 +633,7 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
     let source = compute
         .source_server(epoch_token.server)
         .filter(|_| machine.is_some() && matches!(task.work, TaskKind::Restore { .. }));
-    let id_at_source = source.and_then(|own| Some(compute.site(&own.site)?.site.other_id(epoch_token.server)));
+    let id_at_source = source.and_then(|source| Some(compute.site(&source.site)?.site.other_id(epoch_token.server)));
     let setup = GuestSetup {
         is_clone,
         has_new_owner: compute.restores_for_new_owner(task),
@@ -663,7 +663,7 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
         })
     };
     let mut addresses =
-        profile.nics.iter().flat_map(|nic| nic.addresses.iter().filter_map(|own| config(nic, own)));
+        profile.nics.iter().flat_map(|nic| nic.addresses.iter().filter_map(|address| config(nic, address)));
     RunConfig {
         name: profile.name.clone(),
         engine: profile.engine,
@@ -685,7 +685,7 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
         outside: compute
             .forwards()
             .find(|(server, _)| server.profile.name == profile.name)
-            .map(|(_, own)| own.outside.clone().into()),
+            .map(|(_, forwards)| forwards.outside.clone().into()),
     }
 }
 
@@ -746,7 +746,7 @@ fn plan_leftover_removal(
     running: Option<&[Running]>,
 ) -> Option<PlannedAction> {
     let Leftover { place, server, remains } = leftover.clone();
-    let runs = || running.map(|all| all.iter().any(|own| own.server == server));
+    let runs = || running.map(|all| all.iter().any(|other_running| other_running.server == server));
     let has_second = || shared::has_second_volume(compute, server, place.host);
     let action = match remains {
         LeftoverKind::Attachment(_) if has_second() => return None,
@@ -792,7 +792,7 @@ fn plan_leftover_removal(
                     )
                 );
                 let is_rolled_back_to =
-                    matches!(task.work, TaskKind::Rollback { point: own, .. } if own == point);
+                    matches!(task.work, TaskKind::Rollback { point: recovery_point, .. } if recovery_point == point);
                 task.reads() == Some(server) && (is_reading || is_rolled_back_to)
             };
             if compute.open_tasks().any(uses)

@@ -49,10 +49,10 @@ pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest
 /// `None`: the host has yet to give up its own earlier connection to that image.
 pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
     let Leftover { place, server, remains } = image;
-    let is_attached = compute.leftovers().any(|(own, _)| {
-        own.server == *server && own.place == *place && matches!(own.remains, LeftoverKind::Attachment(_))
+    let is_attached = compute.leftovers().any(|(leftover, _)| {
+        leftover.server == *server && leftover.place == *place && matches!(leftover.remains, LeftoverKind::Attachment(_))
     });
-    let abandoned = compute.abandoned_on(place.host).find(|(own, _)| own == server).map(|(_, profile)| profile);
+    let abandoned = compute.abandoned_on(place.host).find(|(server_id, _)| server_id == server).map(|(_, profile)| profile);
     let kept = compute.points_of(*server).iter().find(|point| point.place == *place).map(|point| &point.profile);
     (!is_attached).then(|| {
         EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
@@ -90,8 +90,8 @@ pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
 
 /// Whether a host has yet to remove the volume that a move between its pools has left.
 pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostId) -> bool {
-    compute.leftovers().any(|(own, _)| {
-        matches!(own.remains, LeftoverKind::SecondVolume(_)) && (own.server, own.place.host) == (server, host)
+    compute.leftovers().any(|(leftover, _)| {
+        matches!(leftover.remains, LeftoverKind::SecondVolume(_)) && (leftover.server, leftover.place.host) == (server, host)
     })
 }
 

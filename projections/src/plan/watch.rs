@@ -140,10 +140,10 @@ impl Watch {
     /// The networks with servers come first.
     fn networks(&self, compute: &Compute) -> Vec<ProbedNetwork> {
         let fenced = BTreeSet::from_iter(compute.fenced_networks());
-        let is_wanted = |own: &&ServerNetwork| compute.is_probed(own) || fenced.contains(own.name.as_str());
+        let is_wanted = |network: &&ServerNetwork| compute.is_probed(network) || fenced.contains(network.name.as_str());
         let mut all = Vec::from_iter(compute.networks().filter(is_wanted));
-        all.sort_by_cached_key(|own| {
-            (!fenced.contains(own.name.as_str()), compute.servers_on(own).next().is_none())
+        all.sort_by_cached_key(|network| {
+            (!fenced.contains(network.name.as_str()), compute.servers_on(network).next().is_none())
         });
         let is_expected = |host: &HostId, network: &ServerNetwork| {
             *host != self.host
@@ -153,9 +153,9 @@ impl Watch {
         };
         let probed = |network: &ServerNetwork| {
             let used =
-                compute.servers_on(network).flat_map(|server| server.profile.addresses()).map(|own| own.address);
-            let free = network.range.hosts().filter(|own| *own != network.gateway).take(1);
-            let guest = used.chain(free).find(|own| network.range.contains(own))?;
+                compute.servers_on(network).flat_map(|server| server.profile.addresses()).map(|address| address.address);
+            let free = network.range.hosts().filter(|address| *address != network.gateway).take(1);
+            let guest = used.chain(free).find(|address| network.range.contains(address))?;
             Some(ProbedNetwork {
                 name: network.name.clone(),
                 bridge: network.bridge.clone(),
@@ -182,10 +182,10 @@ impl Watch {
         self.note_verdicts(found);
         let paths = found.paths.iter().filter_map(|(name, path)| self.path_report(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
-        let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|own| (own.server, own)));
+        let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|message| (message.server, message)));
         let watch_status = |server: &Server| {
-            let is_asked = |own: &WatchedServer| (own.server, own.holder) == (server.id, server.place.host);
-            let current = |own: &&WatchStatus| own.epoch == compute.settled_epoch(server);
+            let is_asked = |watched_server: &WatchedServer| (watched_server.server, watched_server.holder) == (server.id, server.place.host);
+            let current = |message: &&WatchStatus| message.epoch == compute.settled_epoch(server);
             seen.get(&server.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
@@ -194,7 +194,7 @@ impl Watch {
                 (logged.get(&server.id).copied(), compute.down_since(server.place.host).is_some());
             let answer = match watch_status(server) {
                 // An answer during a short pause of the pings is not worth an entry.
-                Some(own) => own.answers.filter(|answers| !answers || is_down || known.is_some()),
+                Some(message) => message.answers.filter(|answers| !answers || is_down || known.is_some()),
                 // The findings are from before the last change of its epoch.
                 None if seen.contains_key(&server.id) => known,
                 None => None,
@@ -238,9 +238,9 @@ impl Watch {
 }
 
 fn order_for(compute: &Compute, server: &Server, (holder, epoch): (HostId, Epoch), mode: WatchMode) -> Option<WatchedServer> {
-    let first = || server.profile.addresses().next().map(|own| (&own.network, own.address));
+    let first = || server.profile.addresses().next().map(|address| (&address.network, address.address));
     let (network, address) =
-        compute.fence_of(server.id).map(|own| (&own.network, own.address)).or_else(first)?;
+        compute.fence_of(server.id).map(|fence| (&fence.network, fence.address)).or_else(first)?;
     let is_probed = compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
     // A server keeps the card that it runs with until its host hears of a change, or of its removal.
     let running = if let Condition::Running(mac) = server.condition.0 { mac } else { None };

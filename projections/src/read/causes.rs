@@ -46,7 +46,7 @@ impl Causes {
     pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, compute: &Compute) {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         let cause =
-            events().flat_map(|event| sources_behind(event, compute)).find_map(|own| self.sources.get(&own));
+            events().flat_map(|event| sources_behind(event, compute)).find_map(|source| self.sources.get(&source));
         if let Some(cause) =
             cause.copied().filter(|_| events().all(|event| event.kind() != Kind::ChangeRequested))
         {

@@ -188,8 +188,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let leads = if set.is_added { "leads" } else { "no longer leads" };
             format!("The forward {} of {} {leads} to {}.", set.forward, set.at, named(&set.subject.name))
         }
-        ComputeEvent::ReachabilityLost(own) => {
-            format!("{} has come without {}.", named(&own.subject.name), named(&own.lost.to_string()))
+        ComputeEvent::ReachabilityLost(reachability_lost) => {
+            format!("{} has come without {}.", named(&reachability_lost.subject.name), named(&reachability_lost.lost.to_string()))
         }
         ComputeEvent::CertificateNoted(noted) => {
             format!("The log has the public part of the certificate for {}.", named(&noted.names.join(", ")))
@@ -232,8 +232,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             if made.call.works() { "worked" } else { "failed" },
             made.call
         ),
-        ComputeEvent::CallBaselineLearned(own) => {
-            format!("The host has learned which foreign calls are usual for {}.", named(&own.subject.name))
+        ComputeEvent::CallBaselineLearned(baseline_learned) => {
+            format!("The host has learned which foreign calls are usual for {}.", named(&baseline_learned.subject.name))
         }
         ComputeEvent::DiallingLearned(learned) => {
             format!("The host has learned how {} writes telephone numbers.", named(&learned.subject.name))
@@ -354,15 +354,15 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::CertificateFailed(failed) => {
             format!("The order of a certificate for {} has failed.", named(&failed.names.join(", ")))
         }
-        ComputeEvent::CertificateInstalled(own) => {
-            let what = if own.is_in_use {
+        ComputeEvent::CertificateInstalled(certificate_installed) => {
+            let what = if certificate_installed.is_in_use {
                 "shows"
-            } else if own.problem.is_none() {
+            } else if certificate_installed.problem.is_none() {
                 "has"
             } else {
                 "does not show"
             };
-            format!("{} {what} its newest certificate.", named(&own.subject.name))
+            format!("{} {what} its newest certificate.", named(&certificate_installed.subject.name))
         }
         ComputeEvent::BatchCancelled(_) => "The rest of a batch was cancelled.".to_owned(),
         ComputeEvent::CallsRead(read) => {
@@ -392,16 +392,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::RoutinesBegun(begun) => {
             format!("The routine replication of {} began.", counted(begun.servers.len() as u64, "server"))
         }
-        ComputeEvent::RoutinesAdvanced(own) => {
+        ComputeEvent::RoutinesAdvanced(routines_advanced) => {
             let [unchanged, changed, copied, dropped] =
-                [&own.unchanged, &own.changed, &own.copied, &own.dropped].map(Vec::len);
+                [&routines_advanced.unchanged, &routines_advanced.changed, &routines_advanced.copied, &routines_advanced.dropped].map(Vec::len);
             format!(
                 "Routine replication: {unchanged} unchanged, {changed} changed, {copied} replicated, \
                  {dropped} given up."
             )
         }
-        ComputeEvent::SpentPointsRemoved(own) => {
-            format!("{} removed {}.", host(own.host), counted(own.servers.len() as u64, "old snapshot"))
+        ComputeEvent::SpentPointsRemoved(points_removed) => {
+            format!("{} removed {}.", host(points_removed.host), counted(points_removed.servers.len() as u64, "old snapshot"))
         }
         ComputeEvent::BillingZoneSet(set) => {
             format!("The months of usage follow the time zone {}.", named(&set.time_zone))
@@ -517,7 +517,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let server = set
                 .settings
                 .as_ref()
-                .map_or_else(|| format!("The server {:.8}", set.server.to_string()), |own| named(&own.name));
+                .map_or_else(|| format!("The server {:.8}", set.server.to_string()), |source| named(&source.name));
             format!("{server} is {} at {}.", set.state.name(), named(&set.site))
         }
         ComputeEvent::PowerAtSiteSet(set) => {

@@ -71,7 +71,7 @@ impl Gap<'_> {
             .repositories()
             .find(|(_, state)| state.is_open && all(&|server| state.is_outside_of(server.place.host)))
             .map(|(name, _)| name);
-        let any_dataset = outside.or_else(|| compute.datasets().next().map(|own| &own.name));
+        let any_dataset = outside.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
         let paused = |is_backup: bool| {
             let mut plans = compute.plans().filter(|plan| {
                 !plan.schedule.is_enabled
@@ -143,10 +143,10 @@ impl Gap<'_> {
         let mut networks =
             self.servers.iter().flat_map(|server| compute.move_warnings(server)).map(|(_, network)| network);
         match networks.find(|network| compute.follows(network) == AddressFailover::No) {
-            Some(own) if compute.routing_of(own).is_routed || compute.awaits_bridge(own) => {
-                format!("network set {} --on-move HOOK", own.name)
+            Some(network) if compute.routing_of(network).is_routed || compute.awaits_bridge(network) => {
+                format!("network set {} --on-move HOOK", network.name)
             }
-            Some(own) => format!("network set {} --span on", own.name),
+            Some(network) => format!("network set {} --span on", network.name),
             // It is shared with a server that would not fail over.
             None => "server set NAME --failover automatic".to_owned(),
         }
@@ -156,7 +156,7 @@ impl Gap<'_> {
         let has_trouble = |dataset: &&String| {
             compute
                 .repository(dataset)
-                .is_some_and(|own| own.checks.damage().or(own.problem.as_ref()).is_some())
+                .is_some_and(|repository| repository.checks.damage().or(repository.problem.as_ref()).is_some())
         };
         let dataset = self.servers.iter().flat_map(|server| server.backup_tests.keys()).find(has_trouble);
         dataset.map_or_else(

@@ -33,7 +33,7 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
     }
     let known = fs::read_to_string(golden(FORM, "txt")).unwrap_or_default();
     let lacking = |one: &str, other: &str| {
-        Vec::from_iter(one.lines().filter(|line| other.lines().all(|own| own != *line)).map(str::to_owned))
+        Vec::from_iter(one.lines().filter(|line| other.lines().all(|other| other != *line)).map(str::to_owned))
     };
     assert!(
         text == known,

@@ -128,7 +128,7 @@ fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
     for step in 1..60 * SECOND {
         let (link, now) = (step.checked_sub(BEGIN).map_or(100, &link), at(step));
         pair.step(link, now);
-        if pair.target.findings(now).watch_statuses.iter().any(|own| own.is_fenced) {
+        if pair.target.findings(now).watch_statuses.iter().any(|message| message.is_fenced) {
             pair.target.order(&orders(2, Some(WatchMode::Replace)), now);
             pair.has_successor = true;
         }

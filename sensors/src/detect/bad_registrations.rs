@@ -102,9 +102,9 @@ impl BadRegistrations {
     /// its own limit, so those at a system that judges them otherwise stay on this host.
     pub(crate) fn use_rules_of(&mut self, system: Option<&SystemRules>) {
         self.own_limit =
-            system.and_then(|own| own.bad_registrations_per_minute).map(|limit| limit.clamp(1, MAX_LIMIT));
+            system.and_then(|rules| rules.bad_registrations_per_minute).map(|limit| limit.clamp(1, MAX_LIMIT));
         let has_mode =
-            system.is_some_and(|own| own.modes.iter().any(|(rule, _)| *rule == Rule::BadRegistrations));
+            system.is_some_and(|rules| rules.modes.iter().any(|(rule, _)| *rule == Rule::BadRegistrations));
         self.is_shared = self.own_limit.is_none() && !has_mode;
     }
 

@@ -185,8 +185,8 @@ impl Effects {
     fn follow(&mut self, change: BlockChange, now: Timestamp) {
         match change {
             BlockChange::Began(source, reach, lasts) => self.begin(source, reach, now, now.after(lasts)),
-            BlockChange::Ended(source, reach) => self.end(source, |own| own == reach),
-            BlockChange::PortsEnded(source) => self.end(source, |own| matches!(own, Reach::Port(_))),
+            BlockChange::Ended(source, reach) => self.end(source, |other_reach| other_reach == reach),
+            BlockChange::PortsEnded(source) => self.end(source, |reach| matches!(reach, Reach::Port(_))),
             BlockChange::Spared(phone, system) if self.spared.len() < MAX_SPARED => {
                 self.spared.insert((phone, system));
             }
@@ -235,7 +235,7 @@ impl Effects {
             if let BlockChange::Began(source, reach, _) = *change
                 && self.held < BlockChange::MOST
                 && let Some(earlier) = before.get_mut(&Subject::of(source))
-                && let Some(place) = earlier.iter().position(|own| own.source == source && own.reach == reach)
+                && let Some(place) = earlier.iter().position(|block| block.source == source && block.reach == reach)
             {
                 let blocks = self.blocks.entry(Subject::of(source)).or_insert_with(|| Vec::with_capacity(1));
                 blocks.push(earlier.swap_remove(place));

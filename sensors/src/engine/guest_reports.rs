@@ -106,19 +106,19 @@ impl Engine {
         let (mut system, peer) = if is_sent { (from, to) } else { (to, from) };
         let own = addresses
             .iter()
-            .filter(|own| own.is_ipv4() == peer.is_ipv4())
-            .min_by_key(|own| **own != system.ip());
+            .filter(|address| address.is_ipv4() == peer.is_ipv4())
+            .min_by_key(|address| **address != system.ip());
         // The wire shows what is not encrypted.
         let is_plain = |port| self.prepared.watched_tcp.has(port) && !self.prepared.tls.has(port);
         let is_opened = !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
-        if let Some(own) =
-            own.filter(|own| is_opened && !is_plain(peer.port()) && self.service.follows(**own))
+        if let Some(address) =
+            own.filter(|address| is_opened && !is_plain(peer.port()) && self.service.follows(**address))
             && let Ok(message) = sip::parse(datagram.payload)
         {
-            system.set_ip(*own);
+            system.set_ip(*address);
             let hop = Hop { at: seen.at, system, peer, is_sent, transport: Transport::Reported };
-            let is_known = self.prepared.is_listed_for(peer.ip(), *own);
-            let is_own_number = |user: &[u8]| self.service.is_own_number(*own, user);
+            let is_known = self.prepared.is_listed_for(peer.ip(), *address);
+            let is_own_number = |user: &[u8]| self.service.is_own_number(*address, user);
             self.recorder.take(
                 (&message, datagram.payload),
                 hop,

@@ -95,11 +95,11 @@ impl PreparedPolicy {
         let all = &self.policy.forwarded;
         !all.is_empty()
             && ends().into_iter().any(|(address, port)| {
-                let next = all.partition_point(|own| {
-                    (own.address, own.protocol, own.ports.last) < (address, protocol, port)
+                let next = all.partition_point(|ports| {
+                    (ports.address, ports.protocol, ports.ports.last) < (address, protocol, port)
                 });
-                all.get(next).is_some_and(|own| {
-                    (own.address, own.protocol) == (address, protocol) && own.ports.has(port)
+                all.get(next).is_some_and(|ports| {
+                    (ports.address, ports.protocol) == (address, protocol) && ports.ports.has(port)
                 })
             })
     }

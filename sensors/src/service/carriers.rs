@@ -117,7 +117,7 @@ impl Carriers {
     }
 
     pub(super) fn has_address(&self, address: IpAddr) -> bool {
-        self.0.values().any(|held| held.is_known && held.addresses.iter().any(|own| own.ip() == address))
+        self.0.values().any(|held| held.is_known && held.addresses.iter().any(|other_address| other_address.ip() == address))
     }
 
     /// The system has sent a request. `is_new`: it is no retransmission.

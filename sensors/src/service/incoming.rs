@@ -96,7 +96,7 @@ impl Incoming {
 
     /// Counts the challenges that were not answered. Call it only when all facts up to `now` are in.
     pub(super) fn settle(&mut self, row: &mut Refusals, now: Timestamp) {
-        let due = self.challenges.iter().take_while(|own| ANSWERED_WITHIN <= now.since(own.at)).count();
+        let due = self.challenges.iter().take_while(|challenge| ANSWERED_WITHIN <= now.since(challenge.at)).count();
         for Challenge { party, status, at, .. } in self.challenges.drain(..due) {
             row.refused(party, status, at);
         }

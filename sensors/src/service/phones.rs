@@ -492,10 +492,10 @@ impl Phones {
         self.intermittent.merge(former.intermittent);
         let (seen, mut fits) = (BTreeSet::from_iter(self.bindings.values().map(|held| held.device)), true);
         for (key, mut held) in former.bindings {
-            if let Some(own) = self.bindings.get_mut(&key) {
-                if own.phone.address == held.phone.address && held.gone_since(own.refreshed_at).is_none() {
-                    own.presence.since = held.presence.since;
-                    own.presence.answers_checks |= held.presence.answers_checks;
+            if let Some(binding) = self.bindings.get_mut(&key) {
+                if binding.phone.address == held.phone.address && held.gone_since(binding.refreshed_at).is_none() {
+                    binding.presence.since = held.presence.since;
+                    binding.presence.answers_checks |= held.presence.answers_checks;
                 }
             } else if self.len() < most {
                 held.presence.is_left_out |= seen.contains(&held.device);

@@ -68,7 +68,7 @@ impl Presence {
 
     /// The system has closed a connection from this port of its own to the phone's address.
     pub(super) fn closed(&mut self, port: u16, now: Timestamp) {
-        if let Some((_, since)) = self.connection.take_if(|(own, _)| *own == port)
+        if let Some((_, since)) = self.connection.take_if(|(connection, _)| *connection == port)
             && KEPT_AFTER <= now.since(since)
         {
             self.closed_at = Some(now);

@@ -170,9 +170,9 @@ impl Trunks {
     /// Takes over the trunks of a former host that have had no outcome here.
     pub(super) fn merge(&mut self, former: Self) {
         for (id, held) in former.held {
-            if let Some(own) = self.held.get_mut(&id) {
-                if own.state.is_none() {
-                    (own.state, own.lasts, own.until) = (held.state, held.lasts, held.until);
+            if let Some(rules) = self.held.get_mut(&id) {
+                if rules.state.is_none() {
+                    (rules.state, rules.lasts, rules.until) = (held.state, held.lasts, held.until);
                 }
             } else if !self.withdrawn.contains(&id) && self.make_room(id) {
                 self.held.insert(id, held);

@@ -72,7 +72,7 @@ fn blank_uris(header: &mut [u8]) {
 /// The password before the `@`, and what is dialled after a pause.
 fn blank_user(uri: &mut [u8]) -> Option<()> {
     let scheme =
-        |start| SCHEMES.into_iter().find(|scheme| uri.get(start..).is_some_and(|own| begins(own, scheme)));
+        |start| SCHEMES.into_iter().find(|scheme| uri.get(start..).is_some_and(|items| begins(items, scheme)));
     let (start, scheme) = (0..uri.len()).find_map(|start| Some((start, scheme(start)?)))?;
     let (is_url, rest) = (scheme == "://", uri.get_mut(start + scheme.len()..)?);
     let at = rest.iter().position(|byte| *byte == b'@')?;

@@ -32,7 +32,7 @@ pub struct Dialog {
 impl Dialog {
     pub(super) fn of(message: &Message<'_>, hop: Hop) -> Option<Box<Self>> {
         let cseq = message.cseq().filter(|cseq| cseq.method == b"INVITE")?.number;
-        let contact = message.contact().filter(|_| !hop.is_sent).map(|own| line(own.uri)).unwrap_or_default();
+        let contact = message.contact().filter(|_| !hop.is_sent).map(|addr| line(addr.uri)).unwrap_or_default();
         let mut dialog = Self::default();
         match message.start {
             StartLine::Request { uri, .. } if hop.is_sent => {
@@ -78,7 +78,7 @@ fn line(bytes: &[u8]) -> String {
 }
 
 pub(super) fn values<'a>(message: &Message<'a>, names: &'a [&str]) -> impl Iterator<Item = String> + use<'a> {
-    let is_named = |name: &[u8]| names.iter().any(|own| name.eq_ignore_ascii_case(own.as_bytes()));
+    let is_named = |name: &[u8]| names.iter().any(|other_name| name.eq_ignore_ascii_case(other_name.as_bytes()));
     message.headers().filter(move |header| is_named(header.name)).map(|header| line(header.value))
 }
 

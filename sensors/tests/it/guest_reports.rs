@@ -77,9 +77,9 @@ fn is_blocked(mut wire: Wire, client: End, own: End, transport: Transport) -> bo
 #[test]
 fn guesses_over_tls_are_blocked_whatever_the_server_reports_as_its_own_end() {
     for client in [CLIENT, LOW_CLIENT] {
-        for own in [SERVER, ([0; 4], 5061), (SERVER.0, 51_234), ([127, 0, 1, 1], 0)] {
+        for entry in [SERVER, ([0; 4], 5061), (SERVER.0, 51_234), ([127, 0, 1, 1], 0)] {
             let wire = wire_with(&connection(client, SERVER, &hello()));
-            assert!(is_blocked(wire, client, own, Transport::Tcp), "{client:?} at {own:?}");
+            assert!(is_blocked(wire, client, entry, Transport::Tcp), "{client:?} at {entry:?}");
         }
     }
 }
@@ -112,8 +112,8 @@ fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
         ("the server has connected", connection(SERVER, CLIENT, &hello()), CLIENT),
         ("a service that seems a client", connection(LOW_CLIENT, SERVER, b"")[1..].to_vec(), LOW_CLIENT),
     ] {
-        for own in [SERVER, NEIGHBOUR] {
-            assert!(!is_blocked(wire_with(&packets), accused, own, Transport::Tls), "{case}");
+        for entry in [SERVER, NEIGHBOUR] {
+            assert!(!is_blocked(wire_with(&packets), accused, entry, Transport::Tls), "{case}");
         }
     }
     assert!(!is_blocked(wire_with(&whole), CLIENT, SERVER, Transport::Udp), "the wire shows UDP");

@@ -25,8 +25,8 @@ fn a_system_has_its_own_limit_and_modes_and_its_neighbour_the_usual_ones() {
     let limit = |limit| SystemRules { modes: Vec::new(), bad_registrations_per_minute: Some(limit) };
     let observing =
         SystemRules { modes: vec![(Rule::BadRegistrations, Mode::Observe)], ..SystemRules::default() };
-    for (own, expected) in [(limit(3), Some(3)), (limit(20), Some(20)), (observing, None)] {
-        assert_eq!(guesses_until_blocked(&own, PBX), expected, "{own:?}");
-        assert_eq!(guesses_until_blocked(&own, OTHER), Some(10), "{own:?}");
+    for (rules, expected) in [(limit(3), Some(3)), (limit(20), Some(20)), (observing, None)] {
+        assert_eq!(guesses_until_blocked(&rules, PBX), expected, "{rules:?}");
+        assert_eq!(guesses_until_blocked(&rules, OTHER), Some(10), "{rules:?}");
     }
 }

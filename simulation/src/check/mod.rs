@@ -249,7 +249,7 @@ impl Checks {
             let mut envelope =
                 own.map(|entry| self.ledger.take(id, entry, &mut self.observations)).transpose()?.flatten();
             let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
-            if index < first || envelope.iter().flat_map(|own| &own.events).any(is_erased) {
+            if index < first || envelope.iter().flat_map(|other_envelope| &other_envelope.events).any(is_erased) {
                 envelope = self.ledger.envelope_at(index);
                 self.watch(id, host.process_id()).lacks_erased |= first <= index;
             }

@@ -88,7 +88,7 @@ impl Protection {
     }
 
     fn is_untouchable(&self, address: &IpAddr) -> bool {
-        address.is_loopback() || self.own.values().any(|own| own.contains(address))
+        address.is_loopback() || self.own.values().any(|addresses| addresses.contains(address))
     }
 
     /// The strongest blocks, and of equal ones the longest; and whether each is soft.

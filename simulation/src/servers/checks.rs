@@ -283,7 +283,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         state.server(*id).is_some_and(|server| server.place.host == host && server.place.pool == pool)
     };
     let has_points = |id: &ServerId| {
-        state.points_of(*id).iter().any(|own| own.place.host == host && own.place.pool == SHARED)
+        state.points_of(*id).iter().any(|point| point.place.host == host && point.place.pool == SHARED)
     };
     let volume = engine
         .disk
@@ -302,7 +302,7 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
 
 fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
     let is_used = |id: ServerId| state.server(id).is_some_and(|server| server.place.pool == SHARED);
-    let is_for_snapshots = |id| store.volume(id, SHARED).is_none() && store.holdings().any(|own| own.0 == id);
+    let is_for_snapshots = |id| store.volume(id, SHARED).is_none() && store.holdings().any(|holding| holding.0 == id);
     let image = images.keys().find(|id| !is_used(**id) && !is_for_snapshots(**id)).or(store.drafts.first());
     let snapshot = store.snapshots.keys().find(|held| state.points().all(|point| key(point) != **held));
     let snapshot = snapshot.or(store.spools.first()).map(|key| format!("Ceph keeps the snapshot {key:?}"));
@@ -346,7 +346,7 @@ fn is_copied(state: &Compute, server: &Server) -> bool {
 fn check_owners(state: &Compute) -> Result<(), Violation> {
     let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for Server { profile, .. } in state.servers() {
-        let is_own = profile.addresses().all(|own| addresses.insert(own.address))
+        let is_own = profile.addresses().all(|address| addresses.insert(address.address))
             && profile.nics.iter().all(|nic| macs.insert(nic.mac.0));
         holds(is_own && names.insert(&profile.name), || format!("another server has a part of {profile:?}"))?;
     }

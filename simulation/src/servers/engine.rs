@@ -183,8 +183,8 @@ impl Engine {
         self.leases.extend(grant.revoked.iter().map(|server| (*server, (Duration::ZERO, None))));
         let renewed = grant.renewed.iter().map(|(server, _)| server).chain(&grant.released).chain(&grant.revoked);
         let before = BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
-        for fenced_server in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.server)) {
-            let mut gate = before.get(&fenced_server.server).map(|own| own.1).unwrap_or_default();
+        for fenced_server in grant.fenced.iter().filter(|server| !grant.revoked.contains(&server.server)) {
+            let mut gate = before.get(&fenced_server.server).map(|entry| entry.1).unwrap_or_default();
             gate.epoch = gate.epoch.max(fenced_server.epoch);
             gate.renewed_at = gate.renewed_at.max(fenced_server.confirmed_at);
             self.gates.insert(fenced_server.server, (fenced_server.clone(), gate));
@@ -251,7 +251,7 @@ impl Engine {
             EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
                 self.remove_replaced_volume(ceph, *epoch_token, pool, *point)
             }
-            EngineRequest::Wipe(epoch_token) if self.borrowed.iter().any(|own| own.epoch_token.server == epoch_token.server) => {
+            EngineRequest::Wipe(epoch_token) if self.borrowed.iter().any(|startable| startable.epoch_token.server == epoch_token.server) => {
                 Err(problem(ProblemCode::Invalid))
             }
             EngineRequest::Wipe(epoch_token) | EngineRequest::Shared(SharedRequest::Detach(epoch_token, _)) => {
@@ -423,9 +423,9 @@ impl Engine {
             }
             EngineRequest::Reconfigure(EpochToken { server, .. }, new) => {
                 // A machine keeps its cards until its next start.
-                self.definitions.entry(*server).and_modify(|own| match own.engine {
-                    EngineKind::Lxc => *own = new.clone(),
-                    EngineKind::Qemu => own.options.clone_from(&new.options),
+                self.definitions.entry(*server).and_modify(|config| match config.engine {
+                    EngineKind::Lxc => *config = new.clone(),
+                    EngineKind::Qemu => config.options.clone_from(&new.options),
                 });
                 return started(server, *self.guests.get(server).ok_or_else(missing)?);
             }

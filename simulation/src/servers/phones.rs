@@ -99,7 +99,7 @@ impl Engine {
     }
 
     pub(super) fn has_server_on_network(&self, now: Duration) -> bool {
-        self.definitions.iter().any(|(server, own)| own.nic.is_some() && self.is_plugged_in(*server, now))
+        self.definitions.iter().any(|(server, config)| config.nic.is_some() && self.is_plugged_in(*server, now))
     }
 
     fn is_mute(&self, server: ServerId) -> bool {
@@ -134,7 +134,7 @@ impl Engine {
             }
         }
         let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else { return None };
-        let mut nics = self.definitions.iter().filter_map(|(server, own)| Some((*server, own.nic.as_ref()?)));
+        let mut nics = self.definitions.iter().filter_map(|(server, config)| Some((*server, config.nic.as_ref()?)));
         let (server, nic) =
             nics.find(|(server, nic)| nic.address.addr() == *address && self.is_plugged_in(*server, now))?;
         let is_dropped = matches!(frame, Frame::WhoServes(..)) && self.is_mute(server);
@@ -150,7 +150,7 @@ impl Site {
         for (host, engine) in self
             .engines
             .iter_mut()
-            .filter(|(host, own)| self.phones.has_working_agent(**host) && own.has_power())
+            .filter(|(host, other_engine)| self.phones.has_working_agent(**host) && other_engine.has_power())
         {
             let (held, mut own) = (engine.held(), Vec::new());
             engine.agent.tick(&held, now, &mut own);
@@ -194,7 +194,7 @@ impl Site {
         let is_reached =
             self.phones.joins(from, target.holder) && !self.phones.has(target.holder, PathFault::Filtered);
         let holder = self.engines.get_mut(&target.holder);
-        let Some(holder) = holder.filter(|own| is_reached && own.is_plugged_in(target.server, now)) else {
+        let Some(holder) = holder.filter(|engine| is_reached && engine.is_plugged_in(target.server, now)) else {
             return;
         };
         let is_answered = !self.phones.frozen.contains_key(&target.holder);
@@ -226,7 +226,7 @@ impl Site {
                 let reached = self
                     .engines
                     .iter_mut()
-                    .filter(|(to, own)| own.has_power() && self.phones.joins(from, **to));
+                    .filter(|(to, engine)| engine.has_power() && self.phones.joins(from, **to));
                 for (to, engine) in reached {
                     answers.extend(engine.pass_ports(frame, now));
                     if *to != from && is_for_agents && self.phones.has_working_agent(*to) {

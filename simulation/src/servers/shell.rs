@@ -246,16 +246,16 @@ impl Site {
             found = engine.agent.findings(at.now);
             if shell.prepared.replace(at.compute.revision()) != Some(at.compute.revision()) {
                 engine.startable = alone::startable(at.compute, *host);
-                engine.borrowed.retain(|own| alone::report(at.compute, *host, own).is_some());
+                engine.borrowed.retain(|startable| alone::report(at.compute, *host, startable).is_some());
             }
             if self.outside.removed.contains(host) {
                 engine.startable.clear();
             }
         }
-        let deleted = engine.borrowed.iter().filter(|own| at.compute.server(own.epoch_token.server).is_none());
-        deleted.for_each(|own| _ = engine.guests.remove(&own.epoch_token.server));
+        let deleted = engine.borrowed.iter().filter(|startable| at.compute.server(startable.epoch_token.server).is_none());
+        deleted.for_each(|startable| _ = engine.guests.remove(&startable.epoch_token.server));
         let ran =
-            Vec::from_iter(engine.borrowed.iter().filter_map(|own| alone::report(at.compute, *host, own)));
+            Vec::from_iter(engine.borrowed.iter().filter_map(|startable| alone::report(at.compute, *host, startable)));
         for report in watch.reports(at.compute, &orders, &found, at.now).into_iter().chain(ran) {
             self.report(*host, report);
         }

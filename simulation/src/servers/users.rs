@@ -78,7 +78,7 @@ fn failover_mode(prng: &mut Prng) -> FailoverMode {
 pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
     let cycles = [ReplicationInterval::Minutes(1), ReplicationInterval::Minutes(1), ReplicationInterval::Minutes(5), ReplicationInterval::Off];
     let datasets = Vec::from_iter(
-        state.datasets().map(|own| BackupTarget::Dataset(own.name.clone())).chain([BackupTarget::Off]),
+        state.datasets().map(|dataset| BackupTarget::Dataset(dataset.name.clone())).chain([BackupTarget::Off]),
     );
     DefaultsChange {
         copy_every: prng.pick(&cycles).copied(),
@@ -278,10 +278,10 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
     } else {
         nic(prng)
     };
-    let own = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|own| own.address);
+    let own = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|address| address.address);
     Some(match (own, prng.below(4)) {
-        (Some(own), 0) => ComputeCommand::RemoveAddress(server.id, own),
-        (Some(own), 1) => ComputeCommand::ChangeAddress(server.id, own, request),
+        (Some(address), 0) => ComputeCommand::RemoveAddress(server.id, address),
+        (Some(address), 1) => ComputeCommand::ChangeAddress(server.id, address, request),
         _ => ComputeCommand::AddAddress(server.id, request),
     })
 }

@@ -234,7 +234,7 @@ impl Host {
     pub(crate) fn note_mended(&mut self, mended: &Mended, has_checked_all: bool) -> Result<(), Violation> {
         let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else { return Ok(()) };
         let is_known =
-            |path: &Path| lacking.iter().any(|own| path.starts_with(chapter::directory_of(data, *own)));
+            |path: &Path| lacking.iter().any(|number| path.starts_with(chapter::directory_of(data, *number)));
         let is_missed =
             |(path, _): &(PathBuf, Defect)| !path.starts_with(data.join("wal")) && !is_known(path);
         let passed_over = self.rot_left().into_iter().find(is_missed).filter(|_| has_checked_all);

@@ -174,19 +174,19 @@ impl Authority {
             "the authority wants more proofs than names"
         );
         let (mut all, mut challenges) = (order.authorizations(), Vec::new());
-        while let Some(own) = all.next().await.transpose().map_err(explain)? {
-            let name = own.identifier().to_string();
+        while let Some(handle) = all.next().await.transpose().map_err(explain)? {
+            let name = handle.identifier().to_string();
             ensure!(names.contains(&name), "the authority wants a proof for {name}, which was not ordered");
             let is_token = |text: &str| {
                 (1..=255).contains(&text.len())
                     && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
             };
             let [http, dns] = [ChallengeType::Http01, ChallengeType::Dns01].map(|kind| {
-                let found = own.challenges.iter().find(|own| own.r#type == kind && is_token(&own.token))?;
+                let found = handle.challenges.iter().find(|challenge| challenge.r#type == kind && is_token(&challenge.token))?;
                 Some(format!("{}.{}", found.token, account.key_thumbprint()))
             });
             let dns = dns.map(|answer| URL_SAFE_NO_PAD.encode(Sha256::digest(answer)));
-            challenges.extend((own.status == AuthorizationStatus::Pending).then_some(Challenge {
+            challenges.extend((handle.status == AuthorizationStatus::Pending).then_some(Challenge {
                 name,
                 http,
                 dns,
@@ -200,14 +200,14 @@ impl Order {
     /// Has the authority check the proofs: of these names in DNS, and of the others by HTTP.
     pub async fn validate(&mut self, in_dns: &[String]) -> anyhow::Result<()> {
         let mut all = self.order.authorizations();
-        while let Some(mut own) = all.next().await.transpose().map_err(explain)? {
-            let kind = if in_dns.contains(&own.identifier().to_string()) {
+        while let Some(mut handle) = all.next().await.transpose().map_err(explain)? {
+            let kind = if in_dns.contains(&handle.identifier().to_string()) {
                 ChallengeType::Dns01
             } else {
                 ChallengeType::Http01
             };
-            if own.status == AuthorizationStatus::Pending {
-                let mut challenge = own.challenge(kind).context("the authority takes no proof by HTTP")?;
+            if handle.status == AuthorizationStatus::Pending {
+                let mut challenge = handle.challenge(kind).context("the authority takes no proof by HTTP")?;
                 challenge.set_ready().await.map_err(explain)?;
             }
         }
@@ -215,9 +215,9 @@ impl Order {
             return Ok(());
         }
         let mut all = self.order.authorizations();
-        while let Some(mut own) = all.next().await.transpose().map_err(explain)? {
-            let state = own.refresh().await.map_err(explain)?;
-            if let Some(problem) = state.challenges.iter().find_map(|own| own.error.clone()) {
+        while let Some(mut handle) = all.next().await.transpose().map_err(explain)? {
+            let state = handle.refresh().await.map_err(explain)?;
+            if let Some(problem) = state.challenges.iter().find_map(|challenge| challenge.error.clone()) {
                 bail!("{} is not proven: {}", state.identifier(), explain(problem.into()));
             }
         }
@@ -265,8 +265,8 @@ fn checked(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issue
     let [from, expires_at] = [parsed.validity.not_before, parsed.validity.not_after]
         .map(|time| Timestamp::from_seconds(time.timestamp().try_into().unwrap_or_default()));
     let mut pem = key.serialize_pem();
-    for own in &chain {
-        let lines = Vec::from_iter(own.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line))).join("\n");
+    for der in &chain {
+        let lines = Vec::from_iter(der.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line))).join("\n");
         pem += &format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n");
     }
     Ok(Issued {
@@ -285,8 +285,8 @@ fn explain(error: Error) -> anyhow::Error {
             if is_untrusted { "; a private authority needs --directory-ca" } else { "" }
         );
     };
-    let kind = r#type.as_deref().and_then(|own| own.rsplit(':').next()).unwrap_or("no");
-    let details = detail.into_iter().chain(subproblems.into_iter().filter_map(|own| own.detail));
+    let kind = r#type.as_deref().and_then(|other_type| other_type.rsplit(':').next()).unwrap_or("no");
+    let details = detail.into_iter().chain(subproblems.into_iter().filter_map(|subproblem| subproblem.detail));
     let advice =
         if kind == "externalAccountRequired" { "; give --eab-key-id and --eab-key-stdin" } else { "" };
     anyhow!("the authority says {kind}: {}{advice}", Vec::from_iter(details).join("; "))

@@ -320,8 +320,8 @@ fn own_name(mail: &OutgoingMail<'_>, address: IpAddr) -> ClientId {
     match address {
         _ if !mail.server.ehlo_name.is_empty() => ClientId::Domain(mail.server.ehlo_name.clone()),
         _ if is_full => ClientId::Domain(mail.hostname.to_owned()),
-        IpAddr::V4(own) => ClientId::Ipv4(own),
-        IpAddr::V6(own) => ClientId::Ipv6(own),
+        IpAddr::V4(other_address) => ClientId::Ipv4(other_address),
+        IpAddr::V6(other_address) => ClientId::Ipv6(other_address),
     }
 }
 

@@ -91,7 +91,7 @@ impl Coverage {
         let is_inner = |link: &Link| {
             chosen
                 .iter()
-                .any(|own| own.is_tunnelled && [Some(link.number), link.master].contains(&Some(own.number)))
+                .any(|other_link| other_link.is_tunnelled && [Some(link.number), link.master].contains(&Some(other_link.number)))
         };
         let mut ranked: Vec<(bool, &str, &Link)> = chosen
             .iter()

@@ -267,7 +267,7 @@ impl Cluster {
 
     fn do_routines(&mut self, host: HostId) -> anyhow::Result<()> {
         let own = Vec::from_iter(
-            self.state().routines().filter(|(_, own)| own.from.host == host).map(|(id, own)| (id, own.run)),
+            self.state().routines().filter(|(_, routine)| routine.from.host == host).map(|(id, routine)| (id, routine.run)),
         );
         self.report(
             host,

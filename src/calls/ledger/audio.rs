@@ -103,7 +103,7 @@ impl Ledger {
                 leg.own
                     .addresses
                     .iter()
-                    .for_each(|own| ports.entry(own.port()).or_default().push((*number, position)));
+                    .for_each(|address| ports.entry(address.port()).or_default().push((*number, position)));
             }
         }
         Ports(ports, addresses)
@@ -189,7 +189,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
         let is_owed = sources()
             .any(|(other, speaks, _)| *speaks && (*other != leg_index || leg.leg_audio.leaving.packets == 0));
         let silence =
-            silence.map(|own| if own == AudioState::Missing && !is_owed { AudioState::Quiet } else { own });
+            silence.map(|state| if state == AudioState::Missing && !is_owed { AudioState::Quiet } else { state });
         let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
         leg.leg_audio.end_leaving(
             (span, silence),
@@ -243,7 +243,7 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
 /// A carrier has several addresses, mostly in one /24 or /48.
 const fn network_of(address: IpAddr) -> IpAddr {
     match address {
-        IpAddr::V4(own) => IpAddr::V4(Ipv4Addr::from_bits(own.to_bits() >> 8 << 8)),
-        IpAddr::V6(own) => IpAddr::V6(Ipv6Addr::from_bits(own.to_bits() >> 80 << 80)),
+        IpAddr::V4(other_address) => IpAddr::V4(Ipv4Addr::from_bits(other_address.to_bits() >> 8 << 8)),
+        IpAddr::V6(other_address) => IpAddr::V6(Ipv6Addr::from_bits(other_address.to_bits() >> 80 << 80)),
     }
 }

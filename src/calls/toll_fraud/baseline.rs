@@ -105,7 +105,7 @@ impl BaselineLearner {
         let excess = self.excess_of_new(&new, now).map(|_| Excess::ToNewDestinations);
         let excess = excess.or(is_too_much.then_some(Excess::InAll));
         if excess.is_none() {
-            self.peak.iter_mut().zip(all).for_each(|(peak, own)| *peak = own.max(*peak));
+            self.peak.iter_mut().zip(all).for_each(|(peak, candidate)| *peak = candidate.max(*peak));
             for call in calls.iter().filter(|call| call.answered.is_some()) {
                 let times = self.called.entry(call.toll).or_insert((call.began, call.began));
                 times.1 = times.1.max(call.began);
@@ -145,25 +145,25 @@ impl BaselineLearner {
             .filter(|(toll, times)| is_usual(toll, times))
             .map(|(toll, (_, last))| (*toll, *last));
         let mut usual =
-            BTreeMap::from_iter(self.known.usual.iter().map(|own| (own.toll, own.at)).chain(confirmed));
+            BTreeMap::from_iter(self.known.usual.iter().map(|toll| (toll.toll, toll.at)).chain(confirmed));
         usual.retain(|_, at| now.since(*at) < FORGOTTEN_AFTER);
         let has_grown = self
             .peak
             .into_iter()
             .zip(before)
             .zip(LIMITS)
-            .any(|((own, before), base)| before + before / 4 + base / 2 < own);
+            .any(|((candidate, before), base)| before + before / 4 + base / 2 < candidate);
         let is_faded = is_due && (before != [0; 5] || !self.called.is_empty());
         if has_grown || is_faded || usual.keys().any(|toll| self.is_new(*toll)) {
-            let mut peak = before.map(|own| if is_due { own - own.div_ceil(4) } else { own });
+            let mut peak = before.map(|candidate| if is_due { candidate - candidate.div_ceil(4) } else { candidate });
             peak.iter_mut()
                 .zip(std::mem::take(&mut self.peak))
-                .for_each(|(peak, own)| *peak = own.max(*peak));
+                .for_each(|(peak, candidate)| *peak = candidate.max(*peak));
             let [calls, minutes, at_once, calls_a_day, minutes_a_day] = peak;
             let mut usual = Vec::from_iter(usual.into_iter().map(|(toll, at)| UsualToll { toll, at }));
-            usual.sort_by_key(|own| std::cmp::Reverse(own.at));
+            usual.sort_by_key(|toll| std::cmp::Reverse(toll.at));
             usual.truncate(CallBaseline::MAX_USUAL);
-            usual.sort_by_key(|own| own.toll);
+            usual.sort_by_key(|toll| toll.toll);
             let peak = TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day };
             self.known = CallBaseline { home: None, at: now, usual, peak, ..self.known };
         }
@@ -182,9 +182,9 @@ fn load<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
         let is_up = u64::from(call.answered.is_some() && call.ended.is_none());
         let own =
             [began_within(HOUR), call.seconds(HOUR, now), is_up, began_within(DAY), call.seconds(DAY, now)];
-        sums.iter_mut().zip(own).for_each(|(sum, own)| *sum += own);
+        sums.iter_mut().zip(own).for_each(|(sum, other_sum)| *sum += other_sum);
     }
     let [calls, seconds, at_once, calls_a_day, seconds_a_day] = sums;
     [calls, seconds / 60, at_once, calls_a_day, seconds_a_day / 60]
-        .map(|own| u32::try_from(own).unwrap_or(u32::MAX))
+        .map(|candidate| u32::try_from(candidate).unwrap_or(u32::MAX))
 }

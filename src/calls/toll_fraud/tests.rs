@@ -142,7 +142,7 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
     let later = [0; 6].map(|_| system.wait(2));
     assert!(later.iter().any(|actions| line(actions).ends_with("could not be ended")));
     assert!(
-        later.iter().flat_map(|actions| &actions.orders.for_hook).map(|own| &own.number).eq(["+5352345678"; 3])
+        later.iter().flat_map(|actions| &actions.orders.for_hook).map(|call| &call.number).eq(["+5352345678"; 3])
     );
     system.policy.is_restricted = false;
     let actions = system.wait(1);

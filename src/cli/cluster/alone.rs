@@ -61,13 +61,13 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
     };
     let mut planned = ask(true)?;
     for _ in 0..PATIENCE_SECONDS {
-        if planned.iter().all(|own| own.problem.as_ref().is_none_or(|why| why.code != ProblemCode::Fenced)) {
+        if planned.iter().all(|result| result.problem.as_ref().is_none_or(|why| why.code != ProblemCode::Fenced)) {
             break;
         }
         std::thread::sleep(Duration::from_secs(1));
         planned = ask(true)?;
     }
-    let names = Vec::from_iter(planned.iter().filter(|own| own.problem.is_none()).map(describe));
+    let names = Vec::from_iter(planned.iter().filter(|result| result.problem.is_none()).map(describe));
     if !names.is_empty() {
         eprintln!("This starts {}, or plugs them in, without a majority. {RISK}", names.join(", "));
         if !yes {
@@ -82,7 +82,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             Some(problem) => println!("{} was not started: {}", result.name, problem.detail),
         }
     }
-    match results.iter().filter(|own| own.problem.is_some()).count() {
+    match results.iter().filter(|result| result.problem.is_some()).count() {
         0 if results.is_empty() && *all => {
             println!("this host has no server that should run, and no recovery point")
         }

@@ -276,7 +276,7 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
     // A caller who may only remove hosts gets no list.
-    let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|own| own.ties);
+    let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|servers| servers.ties);
     let ties = String::from_iter(ties.iter().flatten().map(|tie| format!("  {}\n", plain(&tie.detail))));
     if !arguments.confirm && io::stdin().is_terminal() {
         confirm_removal(&arguments.host, &id, &ties)?;

@@ -92,8 +92,8 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 /// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
 fn addresses_only_in_first(one: &Server, other: &Server) -> Vec<(String, String)> {
     let has =
-        |address: &str| other.nics.iter().flat_map(|nic| &nic.addresses).any(|own| own.address == address);
-    let all = one.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |own| (nic, &own.address)));
+        |address: &str| other.nics.iter().flat_map(|nic| &nic.addresses).any(|server_address| server_address.address == address);
+    let all = one.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, &address.address)));
     all.filter(|(_, address)| !has(address))
         .map(|(nic, address)| (plain(&nic.name), plain(address)))
         .collect()

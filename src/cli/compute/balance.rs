@@ -16,14 +16,14 @@ const NO_MOVES: &str = "no server needs to move";
 
 const MOVES: Table<BalanceMove, 4> = Table {
     headings: ["SERVER", "FROM", "TO", "WHY"],
-    row: |own| {
-        let why = match &own.reason {
+    row: |balance_move| {
+        let why = match &balance_move.reason {
             MoveReason::Apart => "it is to stay apart from a server there",
             MoveReason::Together => "it is to stay together with another server",
             MoveReason::Load => "its host is fuller",
             MoveReason::Other(word) => word,
         };
-        [&own.name, &own.from.name, &own.to.name, why].map(plain)
+        [&balance_move.name, &balance_move.from.name, &balance_move.to.name, why].map(plain)
     },
     empty: NO_MOVES,
 };

@@ -285,7 +285,7 @@ fn table_with_systems() -> Table<CallRecord, 11> {
         std::array::from_fn(|_| cells.next().unwrap_or_default())
     }
     let row = |call: &CallRecord| {
-        before(plain(call.server.as_ref().map_or(&call.system, |own| &own.name)), (CALL_TABLE.row)(call))
+        before(plain(call.server.as_ref().map_or(&call.system, |server| &server.name)), (CALL_TABLE.row)(call))
     };
     Table { headings: before("SYSTEM", CALL_TABLE.headings), row, empty: CALL_TABLE.empty }
 }

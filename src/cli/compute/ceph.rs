@@ -82,7 +82,7 @@ pub fn findings(config: &Config) -> Vec<Finding> {
                 )]
             }
             Ok(Ok(EngineResponse::Advice(all))) => {
-                all.iter().map(|own| finding(Health::Limited, &own.to_string())).collect()
+                all.iter().map(|prerequisite| finding(Health::Limited, &prerequisite.to_string())).collect()
             }
             Ok(Err(problem)) => vec![finding(Health::Limited, &problem.detail)],
             Ok(Ok(_)) | Err(_) => vec![finding(Health::Limited, "the engine service does not answer")],

@@ -27,11 +27,11 @@ const LOOKS: (Duration, usize) = (Duration::from_millis(500), 1_200);
 
 const TABLE: Table<Certificate, 6> = Table {
     headings: ["NAMES", "FOR", "STATE", "EXPIRES", "NEXT ORDER", "PROBLEM"],
-    row: |own| {
+    row: |certificate| {
         let [expires, next] =
-            [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
-        let (names, owner) = (plain(&own.names.join(",")), plain(own.server.as_deref().unwrap_or("console")));
-        [names, owner, underscores_to_spaces(&own.state), expires, next, text_or_empty(own.problem.as_ref())]
+            [&certificate.expires_at, &certificate.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
+        let (names, owner) = (plain(&certificate.names.join(",")), plain(certificate.server.as_deref().unwrap_or("console")));
+        [names, owner, underscores_to_spaces(&certificate.state), expires, next, text_or_empty(certificate.problem.as_ref())]
     },
     empty: "no certificates; `palisade certificate add DNS-NAME --for SERVER` adds one",
 };

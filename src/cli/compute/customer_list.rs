@@ -20,20 +20,20 @@ const TABLE: Table<Customer, 10> = Table {
         "DISPLAY NAME",
         "CONTACT",
     ],
-    row: |own| {
-        let known = own.health.as_ref().filter(|health| 0 < health.servers);
+    row: |customer| {
+        let known = customer.health.as_ref().filter(|health| 0 < health.servers);
         let [phones, calls] = known.map(health::phones_and_calls).unwrap_or_default();
         [
-            own.name.clone(),
-            own.users.to_string(),
-            own.servers.to_string(),
-            own.state.to_string(),
+            customer.name.clone(),
+            customer.users.to_string(),
+            customer.servers.to_string(),
+            customer.state.to_string(),
             known.map(health::troubles).unwrap_or_default(),
             phones,
             calls,
             known.map_or("", |health| if health.safe { "yes" } else { "no" }).to_owned(),
-            own.display_name.clone().unwrap_or_default(),
-            own.contact.clone().unwrap_or_default(),
+            customer.display_name.clone().unwrap_or_default(),
+            customer.contact.clone().unwrap_or_default(),
         ]
     },
     empty: "no customers match",

@@ -55,18 +55,18 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
     row: |dataset| {
         let ([name, host, pool, backups, keeps, checked], repository) =
             ((TABLE.row)(dataset), dataset.repository.as_ref());
-        let location = repository.map(|own| plain(&own.location)).unwrap_or_default();
+        let location = repository.map(|dataset_repository| plain(&dataset_repository.location)).unwrap_or_default();
         let state = repository
-            .filter(|own| own.with_state)
-            .map(|own| own.state_backed_up_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time));
+            .filter(|dataset_repository| dataset_repository.with_state)
+            .map(|dataset_repository| dataset_repository.state_backed_up_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time));
         let keeps = match repository {
-            Some(own) if own.never_delete => "all".to_owned(),
-            Some(own) if own.refuses_removal => "all (its server deletes nothing)".to_owned(),
+            Some(dataset_repository) if dataset_repository.never_delete => "all".to_owned(),
+            Some(dataset_repository) if dataset_repository.refuses_removal => "all (its server deletes nothing)".to_owned(),
             Some(_) | None => keeps,
         };
-        let verified = repository.map(|own| match own.damage {
+        let verified = repository.map(|repository| match repository.damage {
             Some(_) => "damaged".to_owned(),
-            None => own.verified_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time),
+            None => repository.verified_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time),
         });
         [
             name,
@@ -364,7 +364,7 @@ fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
         send_empty(host, "POST", &format!("{}/check", resource_path("datasets", name)))?;
     started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    if let Some(damage) = all.into_iter().find(|own| own.name == *name).and_then(|own| own.repository?.damage)
+    if let Some(damage) = all.into_iter().find(|dataset| dataset.name == *name).and_then(|dataset| dataset.repository?.damage)
     {
         return Err(
             anyhow::anyhow!("{}; `palisade alerts` says what to do", problem_text(Some(&damage))).into()
@@ -404,7 +404,7 @@ fn show(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 
 fn print_problem(dataset: &Dataset) {
     if let Some(problem) =
-        dataset.repository.as_ref().and_then(|own| own.damage.as_ref().or(own.problem.as_ref()))
+        dataset.repository.as_ref().and_then(|repository| repository.damage.as_ref().or(repository.problem.as_ref()))
     {
         println!("the repository of {} has a problem: {}", plain(&dataset.name), problem_text(Some(problem)));
     }

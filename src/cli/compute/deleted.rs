@@ -15,15 +15,15 @@ use crate::{Failure, Host};
 
 const SERVER_TABLE: Table<DeletedServer, 7> = Table {
     headings: ["SERVER", "ID", "CUSTOMER", "HOST", "DELETED", "DATA FROM", "KEPT UNTIL"],
-    row: |own| {
+    row: |server| {
         [
-            plain(&own.name),
-            short_id(&own.id).to_string(),
-            plain(&own.customer) + if own.customer_removed { " (removed)" } else { "" },
-            plain(&own.host.name),
-            format_time(&own.deleted_at),
-            own.data_from.as_ref().map_or_else(|| "when its host is back".to_owned(), format_time),
-            format_time(&own.until),
+            plain(&server.name),
+            short_id(&server.id).to_string(),
+            plain(&server.customer) + if server.customer_removed { " (removed)" } else { "" },
+            plain(&server.host.name),
+            format_time(&server.deleted_at),
+            server.data_from.as_ref().map_or_else(|| "when its host is back".to_owned(), format_time),
+            format_time(&server.until),
         ]
     },
     empty: "no deleted servers are kept",
@@ -31,9 +31,9 @@ const SERVER_TABLE: Table<DeletedServer, 7> = Table {
 
 const CUSTOMER_TABLE: Table<RemovedCustomer, 5> = Table {
     headings: ["CUSTOMER", "ID", "REMOVED", "KEPT UNTIL", "SERVERS"],
-    row: |own| {
-        let [removed, until] = [&own.removed_at, &own.until].map(format_time);
-        [plain(&own.name), plain(&own.id), removed, until, plain(&joined(&own.servers, "none"))]
+    row: |customer| {
+        let [removed, until] = [&customer.removed_at, &customer.until].map(format_time);
+        [plain(&customer.name), plain(&customer.id), removed, until, plain(&joined(&customer.servers, "none"))]
     },
     empty: "no removed customers are kept",
 };
@@ -101,8 +101,8 @@ pub(super) fn delete_server(
 /// `no_live_one` is the answer if there is no deleted server of that name either.
 fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -> Result<(), Failure> {
     let all: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
-    let by_id = || all.iter().find(|own| own.id.starts_with(typed));
-    let name = plain(&all.iter().find(|own| own.name == typed).or_else(by_id).ok_or(no_live_one)?.name);
+    let by_id = || all.iter().find(|server| server.id.starts_with(typed));
+    let name = plain(&all.iter().find(|server| server.name == typed).or_else(by_id).ok_or(no_live_one)?.name);
     confirm(&format!("This erases the data of the deleted server {name}, for good."), &name, is_sure)?;
     send_empty::<Written>(host, "DELETE", &resource_path("deleted-vps", typed))?;
     println!("erased the data of the deleted server {name}");
@@ -129,7 +129,7 @@ pub(super) fn purge_customer(
     no_live_one: Failure,
 ) -> Result<(), Failure> {
     let all: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
-    let found = all.iter().find(|own| own.name == typed || own.id == typed).ok_or(no_live_one)?;
+    let found = all.iter().find(|customer| customer.name == typed || customer.id == typed).ok_or(no_live_one)?;
     let name = plain(&found.name);
     confirm(
         &format!("This erases the data and the backups of the removed customer {name}, for good."),

@@ -105,7 +105,7 @@ const PROCESS_TABLE: Table<ServerProcess, 4> = Table {
 };
 
 fn all_addresses(server: &Server) -> impl Iterator<Item = &String> {
-    server.nics.iter().flat_map(|nic| &nic.addresses).map(|own| &own.address)
+    server.nics.iter().flat_map(|nic| &nic.addresses).map(|address| &address.address)
 }
 
 /// Joins a server's addresses for one table cell.
@@ -125,7 +125,7 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
     }
     let row = |(place, nic): (usize, &ServerNic)| {
         let addresses =
-            nic.addresses.iter().map(|own| format!("{} ({})", plain(&own.address), plain(&own.network)));
+            nic.addresses.iter().map(|address| format!("{} ({})", plain(&address.address), plain(&address.network)));
         let mac = if place == 0 { format_mac(server) } else { plain(&nic.mac) };
         (
             "interface",
@@ -202,7 +202,7 @@ fn copy_rows(server: &Server) -> Vec<(&str, String)> {
         ("replicated to", format_copy_hosts(server).unwrap_or_default()),
         (
             "replica at sites",
-            server.recovery.as_ref().map(|own| plain(&own.copied_to_sites.join(", "))).unwrap_or_default(),
+            server.recovery.as_ref().map(|recovery| plain(&recovery.copied_to_sites.join(", "))).unwrap_or_default(),
         ),
         ("recovery point", server.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
         ("replica tested", server.drilled_at.as_ref().map(format_time).unwrap_or_default()),
@@ -240,7 +240,7 @@ pub(super) fn print_server_details(
             "failover",
             server.failover
                 .as_ref()
-                .map(|own| format!("{}: {}", plain(own.state.as_str()), plain(&own.detail)))
+                .map(|failover| format!("{}: {}", plain(failover.state.as_str()), plain(&failover.detail)))
                 .unwrap_or_default(),
         ),
         ("task", server.task.as_deref().map(short_id).unwrap_or_default()),
@@ -348,7 +348,7 @@ pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Ser
 pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Failure> {
     let server = wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
     println!("{}", format_location(&server));
-    server.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
+    server.unreachable.iter().for_each(|unreachable| println!("{}", plain(&unreachable.detail)));
     if task.kind == TaskKind::Restore && server.network.is_some() {
         match [&server.replication_jobs[..], &server.backup_jobs].concat().join(",") {
             none if none.is_empty() => {

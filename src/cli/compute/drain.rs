@@ -40,7 +40,7 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
     if !ended.dependents.is_empty() {
-        ended.dependents.iter().for_each(|own| println!("{}; {}", plain(&own.detail), plain(&own.remedy)));
+        ended.dependents.iter().for_each(|dependent| println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy)));
         let count = servers(ended.dependents.len());
         return Err(anyhow!(
             "{name} has no servers, but is not drained: phones need it to reach {count}; keep it on until \
@@ -138,7 +138,7 @@ fn follow(
             return Some(progress(now).into());
         }
         let switching =
-            now.dependents.iter().find(|own| now.draining && own.code == DependenceCode::HookPending)?;
+            now.dependents.iter().find(|dependent| now.draining && dependent.code == DependenceCode::HookPending)?;
         (moved_at.get_or_insert_with(Instant::now).elapsed() < WAIT_FOR_HOOKS)
             .then(|| plain(&switching.detail).into())
     })

@@ -133,13 +133,13 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
             "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
         );
     }
-    after.unreachable.iter().for_each(|own| println!("{}", plain(&own.detail)));
+    after.unreachable.iter().for_each(|unreachable| println!("{}", plain(&unreachable.detail)));
     Ok(())
 }
 
 /// Says which forwards and names a server has come without.
 pub(super) fn print_lost(lost: Option<&LostReachability>) {
-    lost.into_iter().flat_map(|own| &own.details).for_each(|detail| println!("{}", plain(detail)));
+    lost.into_iter().flat_map(|reachability| &reachability.details).for_each(|detail| println!("{}", plain(detail)));
 }
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.

@@ -15,20 +15,20 @@ const PATH: &str = "/host-usage";
 
 const TABLE: Table<HostUsage, 8> = Table {
     headings: ["HOST", "STATE", "SERVERS", "CPU", "MEMORY", "ROOM TO BOOK", "FULLEST POOL", "IF IT DIES"],
-    row: |own| {
-        let fullest = own.pools.iter().filter_map(percent_used).max().map(|percent| format!("{percent} %"));
+    row: |usage| {
+        let fullest = usage.pools.iter().filter_map(percent_used).max().map(|percent| format!("{percent} %"));
         [
-            own.host.name.clone(),
-            state(own),
-            match own.health.down {
-                0 => own.health.servers.to_string(),
-                down => format!("{}, {down} down", own.health.servers),
+            usage.host.name.clone(),
+            state(usage),
+            match usage.health.down {
+                0 => usage.health.servers.to_string(),
+                down => format!("{}, {down} down", usage.health.servers),
             },
-            or_unknown(own.cpu_percent.map(format_percent)),
-            part_of(own.memory_used_bytes, own.memory_bytes),
-            room(own).unwrap_or_default(),
-            if own.pools.is_empty() { String::new() } else { or_unknown(fullest) },
-            outlook(own),
+            or_unknown(usage.cpu_percent.map(format_percent)),
+            part_of(usage.memory_used_bytes, usage.memory_bytes),
+            room(usage).unwrap_or_default(),
+            if usage.pools.is_empty() { String::new() } else { or_unknown(fullest) },
+            outlook(usage),
         ]
     },
     empty: "no hosts",
@@ -41,7 +41,7 @@ pub fn list(List { format, host }: &List) -> Result<(), Failure> {
 
 pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let all: Vec<Received<HostUsage>> = get_items(host, PATH)?;
-    let found = all.iter().find(|own| own.host.name.eq_ignore_ascii_case(name) || own.host.id == *name);
+    let found = all.iter().find(|received| received.host.name.eq_ignore_ascii_case(name) || received.host.id == *name);
     let own = found.ok_or_else(|| {
         Failure::Refused(format!("there is no host '{}'; `palisade host list` shows the names", plain(name)))
     })?;

@@ -29,8 +29,8 @@ pub(super) fn confirm_host(host: &Host, of: &str) -> Result<(), Failure> {
 pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
     let Some(chosen) = &form.host else { return Ok(()) };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
-    let is_meant = |own: &&ServerNetwork| {
-        form.network.as_ref().map_or(networks.len() == 1, |name| name.eq_ignore_ascii_case(&own.name))
+    let is_meant = |network: &&ServerNetwork| {
+        form.network.as_ref().map_or(networks.len() == 1, |name| name.eq_ignore_ascii_case(&network.name))
     };
     let Some(ServerNetwork { name, follows: Follows::No, routed: false, .. }) = networks.iter().find(is_meant)
     else {
@@ -55,7 +55,7 @@ fn is_on(server: &Server, host: &str) -> bool {
 fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
     let (mut said, mut cuts_off) = (BTreeSet::new(), false);
     let warnings = servers.flat_map(|server| &server.move_warnings);
-    for warning in warnings.filter(|own| said.insert((own.code.as_str(), &own.network))) {
+    for warning in warnings.filter(|move_warning| said.insert((move_warning.code.as_str(), &move_warning.network))) {
         let is_note = warning.code == MoveWarningCode::NatChanges;
         eprintln!("{}: {}", if is_note { "note" } else { "attention" }, plain(&warning.detail));
         cuts_off |= !is_note;

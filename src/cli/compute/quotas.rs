@@ -164,7 +164,7 @@ fn quota_rows(CustomerQuotas { quota, used, set, .. }: &CustomerQuotas) -> Vec<[
     let quotas = quota.as_ref().map(amounts_text);
     let row = |(place, (name, used)): (usize, (&str, String))| {
         let quota = quotas.as_ref().and_then(|all| all.get(place)).map(|(_, quota)| {
-            if set.iter().any(|own| own == name) { quota.clone() } else { format!("{quota} (default)") }
+            if set.iter().any(|candidate| candidate == name) { quota.clone() } else { format!("{quota} (default)") }
         });
         [name.to_owned(), used, quota.unwrap_or("none".to_owned())]
     };

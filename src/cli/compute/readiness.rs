@@ -139,7 +139,7 @@ fn backups_text(BackupReadiness { fresh, late, no_backup, outside, .. }: &Backup
 }
 
 fn restore_tests_text(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
-    let proven = Vec::from_iter(proofs.iter().filter_map(|own| Some((own.proven_at.as_ref()?, &own.name))));
+    let proven = Vec::from_iter(proofs.iter().filter_map(|proof| Some((proof.proven_at.as_ref()?, &proof.name))));
     match proven.iter().min_by_key(|(at, _)| &at.0) {
         _ if proofs.is_empty() => String::new(),
         None => "no backup has had a restore test yet".to_owned(),

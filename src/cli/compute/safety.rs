@@ -59,12 +59,12 @@ impl Safety {
 pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), Failure> {
     let host = &target.server.host;
     let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
-    let ends = started.runs.iter().map(|own| {
+    let ends = started.runs.iter().map(|run| {
         if target.wait.no_wait {
-            println!("started run {} of {}", short_id(&own.run), plain(&own.job));
+            println!("started run {} of {}", short_id(&run.run), plain(&run.job));
             return Ok(());
         }
-        schedule::await_run(host, &resource_path("schedules", &own.job), &own.job, &own.run)
+        schedule::await_run(host, &resource_path("schedules", &run.job), &run.job, &run.run)
     });
     Vec::from_iter(ends).into_iter().collect()
 }

@@ -46,16 +46,16 @@ const PHONE_TABLE: Table<Phone, 5> = Table {
 
 const FAILING_TABLE: Table<FailingAccount, 6> = Table {
     headings: ["FAILING ACCOUNT", "ADDRESS", "STATUS", "TIMES", "SINCE", "LIKELY CAUSE"],
-    row: |own| {
-        let cause = plain(&own.detail)
-            + if own.blocked { "; it is blocked by now" } else { "" }
-            + if own.stranger { " (no phone works at this address)" } else { "" };
+    row: |account| {
+        let cause = plain(&account.detail)
+            + if account.blocked { "; it is blocked by now" } else { "" }
+            + if account.stranger { " (no phone works at this address)" } else { "" };
         [
-            plain(&own.account),
-            plain(&own.address),
-            or_dash(own.status),
-            own.count.to_string(),
-            format_time(&own.since),
+            plain(&account.account),
+            plain(&account.address),
+            or_dash(account.status),
+            account.count.to_string(),
+            format_time(&account.since),
             cause,
         ]
     },
@@ -124,13 +124,13 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         server.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
     rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
-    rows.extend(server.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
+    rows.extend(server.unreachable.as_ref().map(|unreachable| ("unreachable", plain(&unreachable.detail))));
     rows.extend((!server.forwards.is_empty()).then(|| ("forwards", super::forwards::describe(&server.forwards))));
     rows.extend(
         (!server.certificate_names.is_empty())
             .then(|| ("certificate", plain(&server.certificate_names.join(", ")))),
     );
-    rows.extend(server.lost.iter().flat_map(|own| &own.details).map(|detail| ("lacks", plain(detail))));
+    rows.extend(server.lost.iter().flat_map(|reachability| &reachability.details).map(|detail| ("lacks", plain(detail))));
     let (name, failing) = (plain(&server.name), server.service.failing_accounts);
     rows.extend((0 < failing).then(|| {
         ("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`"))

@@ -300,7 +300,7 @@ fn update_started(task: &Task) {
         problem: Option<&'a ServerProblem>,
     }
     let mut is_started = false;
-    output::update(|result| is_started = Started::deserialize(&*result).is_ok_and(|own| own.task == task.id));
+    output::update(|result| is_started = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id));
     if is_started {
         output::merge(&Ended { state: &task.state, problem: task.problem.as_ref() });
     }

@@ -99,7 +99,7 @@ pub struct Show {
 
 fn parse_timeout(typed: &str) -> Result<u32, String> {
     let allowed =
-        u32::try_from(crate::address::seconds(typed)?).ok().filter(|own| *own <= MAX_TIMEOUT_SECONDS);
+        u32::try_from(crate::address::seconds(typed)?).ok().filter(|candidate| *candidate <= MAX_TIMEOUT_SECONDS);
     allowed.ok_or_else(|| "it is more than six hours; use a time up to 6h, such as 30m".to_owned())
 }
 
@@ -127,7 +127,7 @@ fn switched_on(Arguments { customer, pbx, host, .. }: &Arguments) -> Result<Vec<
     let filter = more_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |which: &str| {
         let names: List<ServerName> = get(host, &format!("/vps-names?{which}{filter}"))?;
-        Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|own| own.id)))
+        Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|name| name.id)))
     };
     let (mut servers, stopped) = (ids("sort=name")?, BTreeSet::from_iter(ids("only=stopped")?));
     servers.retain(|id| !stopped.contains(id));
@@ -219,9 +219,9 @@ fn print_item(host: &Host, batch: &str, row: &BatchRow) {
     let printed = row
         .update
         .as_ref()
-        .filter(|own| own.has_output)
+        .filter(|update| update.has_output)
         .and_then(|_| output_of(host, batch, &row.server.id).ok());
-    let lines = printed.map(|own| own.lines).unwrap_or_default();
+    let lines = printed.map(|output| output.lines).unwrap_or_default();
     lines
         .iter()
         .skip(lines.len().saturating_sub(FAILURE_LINES))

@@ -78,8 +78,8 @@ impl Disk {
 
     /// Whether `setup` has made its file system, on this machine or another.
     pub(super) fn has_pool(&self) -> bool {
-        self.tag("LABEL").is_some_and(|own| own == POOL_LABEL)
-            && self.tag("TYPE").is_some_and(|own| own == "btrfs")
+        self.tag("LABEL").is_some_and(|tag| tag == POOL_LABEL)
+            && self.tag("TYPE").is_some_and(|tag| tag == "btrfs")
     }
 
     /// Whether it is a local disk, or a part of one, with a pool that is not mounted.

@@ -217,7 +217,7 @@ impl Steps<'_> {
             return Ok(());
         };
         let is_there =
-            |dataset: &Dataset| dataset.repository.as_ref().is_some_and(|own| own.location == location);
+            |dataset: &Dataset| dataset.repository.as_ref().is_some_and(|repository| repository.location == location);
         let name = match get_items::<Dataset>(host, "/datasets")?.into_iter().find(is_there) {
             Some(dataset) => dataset.name,
             None => self.add_dataset(&location).map(|()| DATASET.to_owned())?,

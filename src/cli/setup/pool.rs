@@ -188,7 +188,7 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
     }
     // Half of a mirror that is mounted alone would leave the other half behind.
     let others =
-        Vec::from_iter(Disk::all().filter(|own| !disks.contains(own) && own.uuid().as_ref() == Some(&uuid)));
+        Vec::from_iter(Disk::all().filter(|disk| !disks.contains(disk) && disk.uuid().as_ref() == Some(&uuid)));
     let paths = [paths, self::paths(&others)].concat();
     machine::run("btrfs", &[&["device", "scan"], paths.as_slice()].concat())?;
     // udev may have seen half a mirror, and then tells systemd that the disk is not ready.

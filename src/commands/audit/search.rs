@@ -40,7 +40,7 @@ pub(super) struct Search {
 impl Search {
     /// Whether it leaves out records within its times.
     pub(super) fn is_filtered(&self) -> bool {
-        [&self.search_terms, &self.user, &self.customer, &self.result].iter().any(|own| own.is_some())
+        [&self.search_terms, &self.user, &self.customer, &self.result].iter().any(|candidate| candidate.is_some())
             || self.no_automatic
     }
 

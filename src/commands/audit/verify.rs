@@ -35,7 +35,7 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
     if let Some(seal) = seal.as_ref().filter(|seal| !verified.seals.contains(seal)) {
         return Err(anyhow!("{name} does not contain the seal {seal}: it is from another log").into());
     }
-    if let Some(key) = key.as_ref().filter(|key| verified.signer.as_ref().is_none_or(|own| own.key != **key))
+    if let Some(key) = key.as_ref().filter(|key| verified.signer.as_ref().is_none_or(|signer| signer.key != **key))
     {
         return Err(anyhow!("{name} is not signed with the key {key}: another host wrote it, or none").into());
     }

@@ -85,7 +85,7 @@ impl Write for Record<'_> {
 #[expect(clippy::disallowed_methods, reason = "systemd names the journal in the environment")]
 pub(super) fn is_journal() -> bool {
     let own = rustix::fs::fstat(io::stderr()).map(|stat| format!("{}:{}", stat.st_dev, stat.st_ino));
-    own.is_ok_and(|own| std::env::var("JOURNAL_STREAM").is_ok_and(|named| named == own))
+    own.is_ok_and(|candidate| std::env::var("JOURNAL_STREAM").is_ok_and(|named| named == candidate))
 }
 
 /// The prefix by which the journal knows a line's priority (sd-daemon(3)).

@@ -221,7 +221,7 @@ mod tests {
         let (lan, other) = (network("lan"), network("other"));
         let beacon = Frame::NoticeKind(NoticeKind::Beacon, HostId::new(2), vec![]);
         let heard =
-            |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|own| own.0);
+            |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|at| at.0);
         let doubt = Frame::Doubt(HostId::new(2));
         let reply = |reaches_gateway| Frame::Reply { doubters: vec![HostId::new(1)], reaches_gateway };
         for frame in [claim(24), beacon.clone(), doubt.clone(), reply(false), reply(true)] {

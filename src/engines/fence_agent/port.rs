@@ -84,10 +84,10 @@ impl Port {
     pub(super) fn send(&mut self, key: FenceKey, frame: &Frame) {
         let mut wire = Wire { key, mac: self.mac, address: None, network: &self.network };
         let mut capture = &mut self.capture;
-        if let Some((host_interface, own)) = self.host_interface.as_mut().filter(|_| *frame != Frame::Loop) {
+        if let Some((host_interface, other_capture)) = self.host_interface.as_mut().filter(|_| *frame != Frame::Loop) {
             wire.mac = host_interface.mac;
             wire.address = host_interface.address;
-            capture = own;
+            capture = other_capture;
         }
         for bytes in wire.encode(frame) {
             let _counts_as_lost = capture.sendpacket(bytes);

@@ -123,7 +123,7 @@ impl State {
         let with_mac = |network: &ProbedNetwork| (network.clone(), probe_mac(*key, *host, &network.name));
         let missing = networks.iter().filter(lacks).map(with_mac).collect();
         if let Some(classifier) = &mut self.classifier {
-            classifier.keep_gateways(|number| networks.iter().any(|own| network_number(&own.name) == number));
+            classifier.keep_gateways(|number| networks.iter().any(|network| network_number(&network.name) == number));
             let live =
                 classifier.fenced_ports().into_iter().filter(|port| interfaces.is_plugged(*port, None));
             self.servers = live.filter_map(|port| Some((classifier.fenced_port(port)?.server, port))).collect();
@@ -175,7 +175,7 @@ impl State {
 
     fn poll(&mut self) {
         let names = BTreeMap::from_iter(
-            self.orders.networks.iter().map(|own| (network_number(&own.name), &own.name)),
+            self.orders.networks.iter().map(|network| (network_number(&network.name), &network.name)),
         );
         let held = |port: &u32| {
             let own = self.classifier.as_ref()?.fenced_port(*port)?;
@@ -194,7 +194,7 @@ impl State {
             let classifier = self.classifier.as_mut().filter(|_| is_gateway);
             // Without the key in the kernel no claim could end a lease, so the answer renews none.
             if classifier
-                .is_none_or(|own| own.set_gateway(network_number(&network.name), key, source).is_ok())
+                .is_none_or(|classifier| classifier.set_gateway(network_number(&network.name), key, source).is_ok())
             {
                 self.agent.hear((&network.name, &frame), &self.held, now, acts);
             }
@@ -209,7 +209,7 @@ impl State {
                 }
             }
             AgentAction::AskSip(target) => {
-                if let Some(network) = self.orders.networks.iter().find(|own| own.name == target.network) {
+                if let Some(network) = self.orders.networks.iter().find(|probed_network| probed_network.name == target.network) {
                     let _counts_as_silence = self.questions.ask(&target, network.guest, now);
                 }
             }
@@ -221,7 +221,7 @@ impl State {
     /// A claim that has come since the last look outweighs what was decided without it.
     fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
         let (classifier, port) = (self.classifier.as_mut()?, *self.servers.get(&server)?);
-        let known = self.held.iter_mut().find(|own| own.server == server)?;
+        let known = self.held.iter_mut().find(|rules| rules.server == server)?;
         let is_current = classifier.fenced_port(port)?.gate.claimed_at == known.gate.claimed_at;
         classifier.keep(server, renewed_at.filter(|_| is_current), epoch).ok()?;
         known.gate = classifier.fenced_port(port)?.gate;

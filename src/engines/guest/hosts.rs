@@ -24,7 +24,7 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
         Entry::Missing | Entry::Link(_) if is_inherited => managed.files.read(FILE).unwrap_or_default(),
         Entry::Missing | Entry::Link(_) | Entry::Other => return Ok(()),
     };
-    let address = definition.addresses().next().map_or(HOST_NAME_ADDRESS, |own| own.address.addr());
+    let address = definition.addresses().next().map_or(HOST_NAME_ADDRESS, |config| config.address.addr());
     let mut kept = without_lines(&old, &managed.record.host_lines);
     if is_inherited {
         kept = without_former_names(&kept, &definition.name);

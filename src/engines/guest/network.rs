@@ -32,7 +32,7 @@ case $IFACE in
 
 /// A server without forwards has no such file, also if it is the copy of one that has.
 pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io::Result<()> {
-    let inside = definition.addresses().find(|own| own.gateway.is_ipv4());
+    let inside = definition.addresses().find(|config| config.gateway.is_ipv4());
     let Some((outside, inside)) = definition.outside.as_ref().zip(inside) else {
         return if files.entry(FORWARDS_FILE) == Entry::Missing {
             Ok(())
@@ -50,7 +50,7 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
         outside
             .forwards
             .iter()
-            .map(|own| format!("{} {} {}\n", own.protocol.name(), own.to_ports(), own.ports)),
+            .map(|forward| format!("{} {} {}\n", forward.protocol.name(), forward.to_ports(), forward.ports)),
     );
     let wanted = Entry::text(text);
     if files.entry(FORWARDS_FILE) == wanted { Ok(()) } else { files.write(FORWARDS_FILE, &wanted, 0o644) }

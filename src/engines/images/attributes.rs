@@ -154,7 +154,7 @@ pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static st
         format!("{holder}:{}\n", String::from_iter(letters))
     };
     let text = |name| {
-        let (_, value) = attributes.iter().find(|(own, _)| own == name)?;
+        let (_, value) = attributes.iter().find(|(attribute, _)| attribute == name)?;
         Some((name, value.strip_prefix(&ACL_VERSION)?.as_chunks().0.iter().map(rule).collect()))
     };
     [ACCESS_ACL, DEFAULT_ACL].into_iter().filter_map(text).collect()

@@ -95,10 +95,10 @@ impl Staged {
             Some(text.trim().to_owned()).filter(|id| id.len() == 32)
         };
         match id_in(self.top.join(".")).zip(id_in(volume.join(ROOTFS))) {
-            Some((new, own)) if new != own => Err(invalid(format!(
+            Some((new, candidate)) if new != candidate => Err(invalid(format!(
                 "these files have the machine id {}, and the server has {}; name the machine from which it has come",
                 quoted(new),
-                quoted(own)
+                quoted(candidate)
             ))),
             Some(_) | None => Ok(()),
         }

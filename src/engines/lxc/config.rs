@@ -119,15 +119,15 @@ fn nic_lines(definition: &RunConfig, names: &NicNames, nic: &NicConfig) -> Vec<S
         "flags = up".to_owned(),
         format!("hwaddr = {}", nic.mac),
     ];
-    for own in definition.addresses().filter(|own| own.number == nic.number) {
-        let (family, address) = match own.address {
+    for config in definition.addresses().filter(|config| config.number == nic.number) {
+        let (family, address) = match config.address {
             IpNet::V4(address) if 31 <= address.prefix_len() => ("ipv4", format!("{address} 0.0.0.0")),
             IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
             IpNet::V6(address) => ("ipv6", address.to_string()),
         };
         lines.push(format!("{family}.address = {address}"));
-        if definition.default_routes().any(|first| first == own) {
-            lines.push(format!("{family}.gateway = {}", own.gateway));
+        if definition.default_routes().any(|first| first == config) {
+            lines.push(format!("{family}.gateway = {}", config.gateway));
         }
     }
     lines.extend(nic.bridge.iter().map(|bridge| format!("link = {bridge}")));

@@ -106,12 +106,12 @@ impl Container {
         init.in_network(|| {
             let mut outcome = Ok(());
             for nic in &nics {
-                for address in nic.addresses.iter().filter(|own| losses.addresses.contains(&own.addr())) {
+                for address in nic.addresses.iter().filter(|network| losses.addresses.contains(&network.addr())) {
                     let _only_a_duplicate_is_there =
                         ip(&format!("address delete {address} dev {}", nic.name));
                     outcome = outcome.and(add_address(&nic.name, *address));
                 }
-                for gateway in nic.gateways.iter().filter(|own| losses.lacks_route_via(**own)) {
+                for gateway in nic.gateways.iter().filter(|address| losses.lacks_route_via(**address)) {
                     outcome = outcome.and(set_default_route("add", nic, *gateway));
                 }
             }
@@ -134,7 +134,7 @@ impl Container {
         // The guest can move a card into another namespace. Its port would lose its filter to the
         // card's new port.
         let mut moved = files.ports(&before);
-        moved.retain(|port| found.iter().all(|own| own.number != port.number));
+        moved.retain(|port| found.iter().all(|link| link.number != port.number));
         for port in moved {
             // After a reboot, the kernel may be removing the port at this moment.
             let has_gone = || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
@@ -204,6 +204,6 @@ fn add_address(nic_name: &str, address: IpNet) -> Result<(), Problem> {
 
 /// `verb` is that of `ip route`.
 fn set_default_route(verb: &str, nic: &LxcNic, gateway: IpAddr) -> Result<(), Problem> {
-    let on_link = if nic.addresses.iter().any(|own| own.contains(&gateway)) { "" } else { " onlink" };
+    let on_link = if nic.addresses.iter().any(|network| network.contains(&gateway)) { "" } else { " onlink" };
     ip(&format!("route {verb} default via {gateway} dev {}{on_link}", nic.name)).map(drop)
 }

@@ -40,7 +40,7 @@ impl Losses {
     /// come with a default route.
     pub(crate) fn of(init: u32, given: &[IpNet], names: &NicNames) -> Option<Self> {
         let read = |name| read_table(init, name);
-        let has_v6 = given.iter().any(|own| own.addr().is_ipv6());
+        let has_v6 = given.iter().any(|network| network.addr().is_ipv6());
         let read_v6 = |name| if has_v6 { read(name) } else { Some(String::new()) };
         let tables = Tables {
             fib_trie: read("fib_trie")?,
@@ -53,17 +53,17 @@ impl Losses {
 
     fn in_tables(tables: &Tables, given: &[IpNet], names: &NicNames) -> Self {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
-        let has_v4 = given.iter().any(|own| own.addr().is_ipv4());
+        let has_v4 = given.iter().any(|network| network.addr().is_ipv4());
         // A guest that has switched IPv6 off has not even a link-local address on its cards.
         let is_nic =
             |line: &str| line.split_whitespace().last().is_some_and(|name| names.number_of(name).is_some());
         let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_nic);
-        let wanted = Vec::from_iter(given.iter().map(IpNet::addr).filter(|own| own.is_ipv4() || wants_v6));
+        let wanted = Vec::from_iter(given.iter().map(IpNet::addr).filter(|address| address.is_ipv4() || wants_v6));
         Self {
             lacks_route_v4: has_v4 && !tables.route.lines().any(is_default_v4),
             lacks_route_v6: wanted.iter().any(IpAddr::is_ipv6)
                 && !tables.ipv6_route.lines().any(is_default_v6),
-            addresses: wanted.into_iter().filter(|own| !present.contains(own)).collect(),
+            addresses: wanted.into_iter().filter(|address| !present.contains(address)).collect(),
         }
     }
 
@@ -206,7 +206,7 @@ mod tests {
         };
         Losses::in_tables(
             &tables,
-            &["10.0.0.7/24", "2001:db8::7/64"].map(|own| own.parse().unwrap()),
+            &["10.0.0.7/24", "2001:db8::7/64"].map(|candidate| candidate.parse().unwrap()),
             &NicNames::default(),
         )
     }

@@ -98,7 +98,7 @@ pub(crate) fn ensure_all<'a>(addresses: impl Iterator<Item = &'a NicConfig>) -> 
 fn with_bridge_names<'a>(
     addresses: impl Iterator<Item = &'a NicConfig>,
 ) -> impl Iterator<Item = (&'a str, &'a NicConfig)> {
-    addresses.filter_map(|own| Some((own.bridge.as_deref()?, own)))
+    addresses.filter_map(|config| Some((config.bridge.as_deref()?, config)))
 }
 
 /// Makes sure that a card's bridge exists and is up. A bridge that Palisade made also gets the
@@ -110,14 +110,14 @@ fn ensure_bridge(bridge: &str, nic: &NicConfig) -> Result<(), Problem> {
     match network.required_action(nic)? {
         BridgeAction::Nothing => Ok(()),
         BridgeAction::Bridge => network.remove_old_gateways().and_then(|()| network.create_bridge(nic)),
-        BridgeAction::Repair(own) => {
-            if own.alias.is_empty() {
+        BridgeAction::Repair(link) => {
+            if link.alias.is_empty() {
                 ip(&format!("link set dev {bridge} alias {MARK}"))?;
             }
-            if !network.has_gateway(own) {
+            if !network.has_gateway(link) {
                 network.remove_old_gateways().and_then(|()| add_gateway_address(bridge, nic))?;
             }
-            if own.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
+            if link.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
         }
     }
 }
@@ -172,8 +172,8 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn has_gateway(&self, link: &Link) -> bool {
-        self.addresses.iter().any(|own| {
-            own.link == Some(link.number) && own.net.addr() == self.gateway && own.net.trunc() == self.range
+        self.addresses.iter().any(|prefix| {
+            prefix.link == Some(link.number) && prefix.net.addr() == self.gateway && prefix.net.trunc() == self.range
         })
     }
 
@@ -204,8 +204,8 @@ impl<'a> HostNetwork<'a> {
         let bridge = self.link_named(self.bridge).filter(|link| link.kind == "bridge")?;
         // The bridge of a routed network may have the same link-local gateway as a provider's router.
         let is_elsewhere =
-            |own: &Prefix| own.link != Some(bridge.number) && !self.range.contains(&self.gateway);
-        if self.addresses.iter().any(|own| own.net.addr() == self.gateway && !is_elsewhere(own)) {
+            |prefix: &Prefix| prefix.link != Some(bridge.number) && !self.range.contains(&self.gateway);
+        if self.addresses.iter().any(|prefix| prefix.net.addr() == self.gateway && !is_elsewhere(prefix)) {
             return Some(Uplink::Up);
         }
         let others =
@@ -270,9 +270,9 @@ impl<'a> HostNetwork<'a> {
                 true => Ok(BridgeAction::Nothing),
                 false => waits(&format!("which is down; run `ip link set {} up`", self.bridge)),
             },
-            Some(own) if self.has_gateway(own) => Ok(BridgeAction::Repair(own)),
-            Some(own) => match way()? {
-                None => Ok(BridgeAction::Repair(own)),
+            Some(link) if self.has_gateway(link) => Ok(BridgeAction::Repair(link)),
+            Some(link) => match way()? {
+                None => Ok(BridgeAction::Repair(link)),
                 Some(way) => waits(&format!(
                     "which gets no gateway because this host reaches {range} already, by {way}; \
                      give the network another range"
@@ -285,10 +285,10 @@ impl<'a> HostNetwork<'a> {
     /// over from a removed network, and their routes would take the new network's traffic.
     fn remove_old_gateways(&self) -> Result<(), Problem> {
         // Delete in reverse order: deleting a primary address also deletes its secondaries.
-        for own in self.links.iter().filter(|link| self.is_own(link)) {
-            let old: Vec<_> = self.addresses_of(own).filter(|net| self.overlaps(*net)).collect();
+        for link in self.links.iter().filter(|link| self.is_own(link)) {
+            let old: Vec<_> = self.addresses_of(link).filter(|net| self.overlaps(*net)).collect();
             for net in old.iter().rev() {
-                ip(&format!("address delete {net} dev {}", own.name))?;
+                ip(&format!("address delete {net} dev {}", link.name))?;
             }
         }
         Ok(())

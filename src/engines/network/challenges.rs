@@ -59,7 +59,7 @@ impl Responder {
             let error = errors.into_iter().find_map(Result::err);
             return Err(error.map_or_else(
                 || missing("the host has no network"),
-                |own| failed(format!("cannot listen: {own}")),
+                |error| failed(format!("cannot listen: {error}")),
             ));
         }
         nftables::run(&(removal(table) + &script(table, &addresses, &answers)))?;
@@ -85,7 +85,7 @@ impl Responder {
 /// The addresses of the host itself.
 pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     let all = netlink::addresses().failed_to("list the host's addresses")?;
-    Ok(all.into_iter().map(|own| own.net.addr()).filter(|own| !own.is_loopback()).collect())
+    Ok(all.into_iter().map(|prefix| prefix.net.addr()).filter(|address| !address.is_loopback()).collect())
 }
 
 /// Removes the rules of an order.
@@ -108,7 +108,7 @@ fn removal(table: &str) -> String {
 /// Keeps the request for a token from any web server, and hides that port 80 is closed.
 fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
     let mut requests = String::new();
-    for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|own| !own.is_empty()) {
+    for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|answer| !answer.is_empty()) {
         let start = data_encoding::HEXLOWER.encode(&Vec::from_iter(token.bytes().take(COMPARED_BYTES)));
         requests.extend(HEADER_WORDS.map(|words| {
             let (offset, bits) = (32 * words + 8 * PATH.len(), 4 * start.len());
@@ -116,8 +116,8 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         }));
     }
     let sets = [4, 6].map(|version| {
-        let own = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|own| own.addr().is_ipv4() == (version == 4));
-        let own = Vec::from_iter(own.map(|own| own.to_string())).join(", ");
+        let own = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|network| network.addr().is_ipv4() == (version == 4));
+        let own = Vec::from_iter(own.map(|network| network.to_string())).join(", ");
         let (elements, seconds) =
             (if own.is_empty() { own } else { format!("elements = {{ {own} }};") }, Responder::LONGEST.as_secs());
         format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")

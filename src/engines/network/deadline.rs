@@ -98,7 +98,7 @@ impl Classifier {
 
     /// The classifier that another process of this version has loaded, if it is still there.
     pub(crate) fn find(ids: &KernelIds) -> Option<Self> {
-        let program = |id| loaded_programs().flatten().find(|own| own.id() == id)?.fd().ok();
+        let program = |id| loaded_programs().flatten().find(|info| info.id() == id)?.fd().ok();
         let [lease, probe] = ids.programs.map(program);
         let lease = lease.filter(|_| ids.object == object_hash())?;
         // Only a probe port keeps the second program in the kernel.

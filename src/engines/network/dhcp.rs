@@ -35,11 +35,11 @@ const COMMON_SETTINGS: &str =
 /// would make.
 fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
     let first = |nic: &NicConfig| {
-        definition.addresses().find(|own| own.number == nic.number && own.gateway.is_ipv4())
+        definition.addresses().find(|config| config.number == nic.number && config.gateway.is_ipv4())
     };
-    let own = definition.nics().filter_map(first).filter(|own| !own.awaits_bridge && own.vlan.is_none());
-    own.filter_map(|own| Some((own.bridge.as_deref()?, own))).filter(|(bridge, own)| {
-        let view = bridges::inspect_bridge(bridge, own.address, own.gateway);
+    let own = definition.nics().filter_map(first).filter(|nic| !nic.awaits_bridge && nic.vlan.is_none());
+    own.filter_map(|config| Some((config.bridge.as_deref()?, config))).filter(|(bridge, config)| {
+        let view = bridges::inspect_bridge(bridge, config.address, config.gateway);
         view.is_ok_and(|view| {
             matches!(view.interface, bridges::Interface::OwnBridge | bridges::Interface::Missing)
         })
@@ -67,9 +67,9 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
         present.filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),
     );
     for definition in running() {
-        for (bridge, own) in served(&definition) {
+        for (bridge, config) in served(&definition) {
             *wanted.entry(bridge.to_owned()).or_default() +=
-                &(settings_of(&definition, own) + &link_settings(bridge, own));
+                &(settings_of(&definition, config) + &link_settings(bridge, config));
         }
     }
     let outcomes =

@@ -67,7 +67,7 @@ impl HostInterface {
             let number = link.number;
             addresses.iter().filter(move |prefix| prefix.link == Some(number)).map(|prefix| prefix.net)
         };
-        let near = |link: &Link| on(link).find(|own| own.contains(&network.gateway));
+        let near = |link: &Link| on(link).find(|other_network| other_network.contains(&network.gateway));
         let link = match network.vlan {
             Some(_) => links.iter().find(|link| {
                 link.kind == "vlan"
@@ -78,7 +78,7 @@ impl HostInterface {
             None if !bridge.filters_vlans || near(bridge).is_some() => bridge,
             None => return None,
         };
-        let address = near(link).into_iter().chain(on(link)).find_map(|own| match own.addr() {
+        let address = near(link).into_iter().chain(on(link)).find_map(|other_network| match other_network.addr() {
             IpAddr::V4(address) => Some(address),
             IpAddr::V6(_) => None,
         });

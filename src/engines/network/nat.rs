@@ -73,10 +73,10 @@ impl Nat {
         let before = self.recorded();
         let (mut networks, mut has_nat) = (before.clone(), false);
         // Skip isolated cards, as in a test boot: they do not carry their network's NAT setting.
-        for own in definition.addresses().filter(|own| own.bridge.is_some()) {
-            let range = own.address.trunc();
+        for config in definition.addresses().filter(|config| config.bridge.is_some()) {
+            let range = config.address.trunc();
             networks.retain(|other| !range.contains(&other.range) && !other.range.contains(&range));
-            if let Some(network) = Network::of(own)
+            if let Some(network) = Network::of(config)
                 && network.is_on_own_bridge()?
             {
                 networks.push(network);

@@ -162,7 +162,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     rest.addresses.retain(|address| !results.contains_key(&key(address)));
     let answers = if rest.addresses.is_empty() { BTreeSet::new() } else { ask_network(&rest)? };
     for address in &rest.addresses {
-        let holders = answers.iter().filter(|(own, _)| own == address).map(|(_, mac)| *mac).collect();
+        let holders = answers.iter().filter(|(other_address, _)| other_address == address).map(|(_, mac)| *mac).collect();
         results.insert(key(address), Outcome { ended_at: since_boot(), holders });
     }
     let mut found = BTreeSet::new();

@@ -48,8 +48,8 @@ impl Interfaces {
 
     /// Whether a guest could get a port in a network.
     pub(crate) fn has_bridge(&self, network: &ProbedNetwork) -> bool {
-        ports::named(&self.links, &network.bridge).is_some_and(|own| {
-            own.kind == "bridge" && own.is_up && (network.vlan.is_none() || own.filters_vlans)
+        ports::named(&self.links, &network.bridge).is_some_and(|link| {
+            link.kind == "bridge" && link.is_up && (network.vlan.is_none() || link.filters_vlans)
         })
     }
 
@@ -59,10 +59,10 @@ impl Interfaces {
     }
 
     pub(crate) fn own_addresses(&self, network: &ProbedNetwork) -> OwnAddresses {
-        let own = || self.addresses.iter().map(|own| own.net.addr());
+        let own = || self.addresses.iter().map(|prefix| prefix.net.addr());
         OwnAddresses {
-            has_address: own().any(|own| network.guest.contains(&own)),
-            is_gateway: own().any(|own| own == network.gateway),
+            has_address: own().any(|address| network.guest.contains(&address)),
+            is_gateway: own().any(|address| address == network.gateway),
         }
     }
 }

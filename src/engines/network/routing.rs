@@ -99,8 +99,8 @@ impl Kernel {
         let routed = routing
             .networks
             .iter()
-            .filter(|own| own.is_routed || (own.range.addr().is_ipv4() && !routing.forwarded.is_empty()));
-        let routed = Vec::from_iter(routed.map(|own| own.range));
+            .filter(|network| network.is_routed || (network.range.addr().is_ipv4() && !routing.forwarded.is_empty()));
+        let routed = Vec::from_iter(routed.map(|network| network.range));
         let is_needed = !underlay.peers.is_empty() || !routed.is_empty();
         if is_needed {
             // No tunnel opens its port before the rules guard it.
@@ -157,7 +157,7 @@ pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
         sockets::listening_ports(protocol).into_iter().map(move |port| (protocol, port))
     });
     all.filter(|(protocol, port)| {
-        forwards.iter().any(|own| own.protocol == *protocol && own.ports.has(*port))
+        forwards.iter().any(|forward| forward.protocol == *protocol && forward.ports.has(*port))
     })
     .take(MAX_TAKEN_PORTS)
     .collect()

@@ -26,7 +26,7 @@ fn software_of(response: &[u8]) -> Option<String> {
     let headers = || text.lines().take_while(|line| !line.is_empty()).filter_map(|line| line.split_once(':'));
     let value = |wanted| headers().find(|(name, _)| name.trim_end().eq_ignore_ascii_case(wanted));
     let (_, name) = value("Server").or_else(|| value("User-Agent"))?;
-    let is_plain = |own: &char| own.is_ascii_graphic() || *own == ' ';
+    let is_plain = |candidate: &char| candidate.is_ascii_graphic() || *candidate == ' ';
     let name = String::from_iter(name.trim().chars().filter(is_plain).take(MAX_NAME_CHARACTERS));
     Some(name).filter(|name| !name.is_empty())
 }

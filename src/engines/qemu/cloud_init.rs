@@ -103,8 +103,8 @@ fn vendor_data(record: &Record) -> Value {
 
 fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
     let of_nic = |nic: &NicConfig| {
-        let is_own = |own: &&NicConfig| own.number == nic.number;
-        let addresses = Vec::from_iter(definition.addresses().filter(is_own).map(|own| own.address));
+        let is_own = |config: &&NicConfig| config.number == nic.number;
+        let addresses = Vec::from_iter(definition.addresses().filter(is_own).map(|config| config.address));
         let mut settings = json!({
             "match": { "macaddress": nic.mac.to_string() },
             "set-name": nic.nic_name(),

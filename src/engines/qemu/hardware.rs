@@ -229,7 +229,7 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
     let answers = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
     let answer = |name: &str| {
         let own = answers.iter().find(|answer| answer.get("id") == Some(&json!(name)));
-        own.and_then(|own| own.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
+        own.and_then(|candidate| candidate.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
     };
     let name = |kind: &Value| Some(kind.get("name")?.as_str()?.to_owned());
     Ok(Capabilities {
@@ -264,10 +264,10 @@ fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<S
         )
     } else if !lacking.is_empty() {
         format!("its processor lacks {}, which the machine may use", lacking.join(", "))
-    } else if let Some((own, needed)) =
-        capabilities.address_bits.zip(hardware.address_bits).filter(|(own, needed)| own < needed)
+    } else if let Some((candidate, needed)) =
+        capabilities.address_bits.zip(hardware.address_bits).filter(|(address_bit, needed)| address_bit < needed)
     {
-        format!("its processor has physical addresses of {own} bits, and the machine's have {needed}")
+        format!("its processor has physical addresses of {candidate} bits, and the machine's have {needed}")
     } else {
         return None;
     })

@@ -234,7 +234,7 @@ fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
 }
 
 fn has_status(response: &Value, status: &str) -> bool {
-    response.get("status").is_some_and(|own| own == status)
+    response.get("status").is_some_and(|told| told == status)
 }
 
 /// Whether the QEMU of an arriving machine is there, and has let the machine run.

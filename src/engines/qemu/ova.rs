@@ -90,7 +90,7 @@ impl<R: Read + Seek> Ova<'_, R> {
     /// A file, or its numbered pieces.
     fn open(&mut self, name: &str) -> Result<Joined<'_, R>, Problem> {
         let prefix = format!("{name}.0");
-        let chunks = self.members.range(prefix.clone()..).take_while(|(own, _)| own.starts_with(&prefix));
+        let chunks = self.members.range(prefix.clone()..).take_while(|(range, _)| range.starts_with(&prefix));
         let names = match chunks.count() {
             0 => vec![name.to_owned()],
             count => (0..count).rev().map(|number| format!("{name}.{number:09}")).collect(),

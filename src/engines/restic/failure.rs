@@ -215,12 +215,12 @@ impl<'a> Messages<'a> {
     /// The failure of a call that has ended with this exit code, or that was ended. `is_full`: it
     /// has written into a folder without room.
     pub(super) fn failure(&self, exit_code: Option<i32>, is_full: bool) -> Failure {
-        let line_of = |cause| self.lines.iter().rev().find(|(own, _)| *own == Some(cause));
+        let line_of = |cause| self.lines.iter().rev().find(|(other_cause, _)| *other_cause == Some(cause));
         match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
             // The first line names a file, and the last one only sums up.
             Some((Some(cause @ (Cause::Damaged | Cause::BadParent)), line)) => {
                 let first =
-                    self.lines.iter().find(|(own, text)| *own == Some(*cause) || text.starts_with("pack "));
+                    self.lines.iter().find(|(other_cause, text)| *other_cause == Some(*cause) || text.starts_with("pack "));
                 self.explain(*cause, first.map_or(line, |(_, text)| text))
             }
             _ if exit_code == Some(INCOMPLETE) && self.command == "backup" => {

@@ -76,7 +76,7 @@ impl Snapshot {
             BASE64URL_NOPAD.decode(text.as_bytes()).ok().filter(|json| json.len() <= Manifest::MAX_BYTES)?;
         let manifest: Manifest = serde_json::from_slice(&json).ok()?;
         let tag = point_tag(manifest.point?);
-        (manifest.format <= Manifest::FORMAT && self.tags().any(|own| own == tag)).then_some(manifest)
+        (manifest.format <= Manifest::FORMAT && self.tags().any(|other_tag| other_tag == tag)).then_some(manifest)
     }
 }
 

@@ -71,7 +71,7 @@ impl Alone {
     }
 
     fn is_borrowed(&self, server: ServerId) -> bool {
-        held(&self.saved).borrowed.iter().any(|own| own.epoch_token.server == server)
+        held(&self.saved).borrowed.iter().any(|startable| startable.epoch_token.server == server)
     }
 
     /// Refuses to wipe a volume that has the only copy of what a server wrote on a lone host.
@@ -95,10 +95,10 @@ impl Service {
                 *held(&self.alone.host) = Some((since_boot(), heard));
                 self.alone.change(|saved| {
                     let known = saved.startable.drain(..).chain(changed);
-                    let mut by_id = BTreeMap::from_iter(known.map(|own| (own.epoch_token.server, own)));
+                    let mut by_id = BTreeMap::from_iter(known.map(|startable| (startable.epoch_token.server, startable)));
                     by_id.retain(|id, _| all.as_ref().is_none_or(|all| all.contains(id)));
                     saved.startable = by_id.into_values().take(MAX_SERVERS).collect();
-                    saved.borrowed.retain(|own| !settled.contains(&own.epoch_token.server));
+                    saved.borrowed.retain(|startable| !settled.contains(&startable.epoch_token.server));
                 })?;
                 Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone()))
             }
@@ -106,8 +106,8 @@ impl Service {
             AloneRequest::Run { with_copies, is_trial } => {
                 let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
                 // A server that was borrowed before goes on with the volume that it has here.
-                startable.retain(|own| borrowed.iter().all(|its| its.epoch_token.server != own.epoch_token.server));
-                startable.retain(|own| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..)));
+                startable.retain(|other_startable| borrowed.iter().all(|its| its.epoch_token.server != other_startable.epoch_token.server));
+                startable.retain(|other_startable| with_copies || !matches!(other_startable.exclusivity, Exclusivity::Standby(..)));
                 startable.extend(borrowed);
                 Ok(EngineResponse::Alone(self.start_all(&startable, is_trial)))
             }
@@ -157,7 +157,7 @@ impl Service {
                 execute(EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup })?;
             }
             self.alone.change(|saved| {
-                saved.borrowed.retain(|own| own.epoch_token.server != epoch_token.server);
+                saved.borrowed.retain(|startable| startable.epoch_token.server != epoch_token.server);
                 saved.borrowed.push(server.clone());
             })?;
         }

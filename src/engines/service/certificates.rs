@@ -63,7 +63,7 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         if MAX_ANSWERS < answers.len()
-            || !answers.iter().all(|own| own.len() <= MAX_ANSWER_BYTES && is_plain(own))
+            || !answers.iter().all(|answer| answer.len() <= MAX_ANSWER_BYTES && is_plain(answer))
         {
             return Err(invalid("an order has up to 20 answers of letters, digits, dots, - and _"));
         }
@@ -73,7 +73,7 @@ impl Service {
             Some(server) => {
                 let settings = PortFiles(&self.server_dirs.of(server).folder).settings().filter(|_| is_running());
                 let nics = settings.ok_or_else(|| missing("the server does not run"))?.nics;
-                let addresses = nics.iter().flat_map(|nic| &nic.addresses).map(|own| own.addr().into());
+                let addresses = nics.iter().flat_map(|nic| &nic.addresses).map(|network| network.addr().into());
                 (addresses.collect(), Vec::from_iter(nics.iter().map(|nic| nic.bridge.clone())))
             }
             None => {

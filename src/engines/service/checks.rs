@@ -47,7 +47,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Route(wanted) => routing::check(wanted),
         EngineRequest::Watch(orders) => check_orders(orders),
         EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => {
-            changed.iter().try_for_each(|own| check_definition(&own.definition))
+            changed.iter().try_for_each(|startable| check_definition(&startable.definition))
         }
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
@@ -125,7 +125,7 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
 
 fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
     let is_valid =
-        |own: &EchoAccount| TestAccount::is_name(&own.name) && TestAccount::is_number(&own.echo_number);
+        |account: &EchoAccount| TestAccount::is_name(&account.name) && TestAccount::is_number(&account.echo_number);
     if order.port == 0 || !order.account.as_ref().is_none_or(is_valid) {
         return Err(invalid("a test call needs a port, an account such as 199, and a number such as 600"));
     }
@@ -137,9 +137,9 @@ fn check_orders(Orders { networks, watched, sip_targets, .. }: &Orders) -> Resul
         let most = format!("{MAX_PROBED_NETWORKS} networks and {MAX_WATCHED_SERVERS} servers");
         return Err(invalid(format!("a fence agent watches at most {most}")));
     }
-    match networks.iter().find(|own| !is_valid_name(&own.bridge, MAX_INTERFACE_NAME, "-_.")) {
-        Some(own) => {
-            Err(invalid(format!("{} is not the name of a bridge, such as br0", quoted(&own.bridge))))
+    match networks.iter().find(|network| !is_valid_name(&network.bridge, MAX_INTERFACE_NAME, "-_.")) {
+        Some(network) => {
+            Err(invalid(format!("{} is not the name of a bridge, such as br0", quoted(&network.bridge))))
         }
         None => Ok(()),
     }
@@ -171,7 +171,7 @@ fn check_wake(definition: &RunConfig, connections: &[DeadConnection]) -> Result<
     if connections.len() > DeadConnection::MAX {
         return Err(invalid(format!("a host wakes at most {} connections at once", DeadConnection::MAX)));
     }
-    let is_own = |own: SocketAddr| definition.addresses().any(|nic| nic.address.addr() == own.ip());
+    let is_own = |address: SocketAddr| definition.addresses().any(|nic| nic.address.addr() == address.ip());
     match connections.iter().find(|connection| !is_own(connection.own)) {
         Some(foreign) => Err(invalid(format!("{} is no address of {}", foreign.own.ip(), definition.name))),
         None => Ok(()),

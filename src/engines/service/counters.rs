@@ -33,7 +33,7 @@ impl Service {
             let running = guest(&server_dir).map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
             let volume = self.meters.last_size(*server).and_then(|(_, volume)| volume);
             let (disk_bytes, volume_bytes) =
-                (volume.and_then(|own| own.size.referenced_bytes), volume.map(|own| own.for_quota));
+                (volume.and_then(|measured| measured.size.referenced_bytes), volume.map(|measured| measured.for_quota));
             (*server, Counters { disk_bytes, volume_bytes, ..running.unwrap_or_default() })
         };
         let counters = servers.iter().map(read).collect();

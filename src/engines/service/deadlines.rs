@@ -133,11 +133,11 @@ impl Deadlines {
         let state = held(&self.state);
         state.classifier.as_ref().filter(|_| self.leases.is_fenced(server)).is_some_and(|classifier| {
             // A new service attaches nothing before the first grant.
-            let known = state.attached.iter().find(|(_, own)| **own == server).map(|(port, _)| vec![*port]);
+            let known = state.attached.iter().find(|(_, server_id)| **server_id == server).map(|(port, _)| vec![*port]);
             let ports = known.unwrap_or_else(|| classifier.fenced_ports()).into_iter();
             ports
                 .filter_map(|port| classifier.fenced_port(port))
-                .any(|own| own.server == server && own.gate.is_open(since_boot()))
+                .any(|port| port.server == server && port.gate.is_open(since_boot()))
         })
     }
 
@@ -163,7 +163,7 @@ impl Deadlines {
         };
         attached.extract_if(.., is_done).for_each(|(port, _)| classifier.forget(port));
         known.into_iter().filter(|port| !present.contains(port)).for_each(|port| classifier.forget(port));
-        classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|own| own.fenced_server.is_some()));
+        classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|deadline| deadline.fenced_server.is_some()));
         let mut outcome = Ok(());
         for (server, end) in wanted {
             for port in ports_of(&self.server_dirs.of(server), &links) {
@@ -186,7 +186,7 @@ impl Deadlines {
     /// Stands in for a classifier that an earlier service could load, and this one cannot.
     fn set_expired_ports_down(&self, wanted: &BTreeMap<ServerId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let expired = wanted.iter().filter(|(_, own)| own.end <= since_boot());
+        let expired = wanted.iter().filter(|(_, deadline)| deadline.end <= since_boot());
         let found = expired.flat_map(|(server, _)| ports_of(&self.server_dirs.of(*server), &links));
         found.filter(|port| port.is_up).try_for_each(ports::unplug)
     }

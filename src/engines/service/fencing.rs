@@ -81,17 +81,17 @@ impl Service {
         // After an upgrade, a service that was not restarted can only start the new program.
         let is_current =
             fs::metadata(&agent.program.0).is_ok_and(|file| ProgramFile::of(&file) == agent.program.1);
-        let is_outdated = answer.as_ref().is_ok_and(|own| is_current && own.program != agent.program.1);
+        let is_outdated = answer.as_ref().is_ok_and(|other_answer| is_current && other_answer.program != agent.program.1);
         if is_outdated || (answer.is_err() && !is_slow) || MAX_TIMEOUTS <= *timeouts {
             *timeouts = 0;
             agent.start(directory)?;
             wait_for(START_TIMEOUT, || {
                 answer = fence_agent::instruct(directory, &instruction);
-                answer.as_ref().is_ok_and(|own| !is_outdated || own.program == agent.program.1)
+                answer.as_ref().is_ok_and(|other_answer| !is_outdated || other_answer.program == agent.program.1)
             });
         }
         answer
-            .map(|own| own.findings)
+            .map(|answer| answer.findings)
             .map_err(|error| failed(format!("the fence agent does not answer: {error}")))
     }
 
@@ -101,7 +101,7 @@ impl Service {
             thread::sleep(POLL_INTERVAL);
             let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else { continue };
             // Only a host that follows the log knows whether a takeover is still at work.
-            orders.watched.retain(|own| own.mode == WatchMode::Replace);
+            orders.watched.retain(|watched| watched.mode == WatchMode::Replace);
             if at + REPEAT_AFTER <= since_boot()
                 && self.deadlines.has_fenced_ports()
                 && let Err(problem) = self.instruct(orders.clone())

@@ -111,7 +111,7 @@ impl Filters {
 
     /// Lets a server that may call only at home send INVITEs to these URIs for a minute.
     pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
-        let nics = PortFiles(&server_dir.folder).settings().filter(|_| !uris.is_empty()).map(|own| own.nics);
+        let nics = PortFiles(&server_dir.folder).settings().filter(|_| !uris.is_empty()).map(|settings| settings.nics);
         nics.iter().flatten().try_for_each(|nic| {
             let script = rules::sparing(&self.table, &NicId::of(&server_dir.folder, nic.number), uris);
             program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)

@@ -106,9 +106,9 @@ fn connection(
     let losses = Losses::of(run.id, &given, &NicNames::read(&server_dir.folder))?;
     // A guest may do without IPv6 beside its IPv4.
     let is_whole = nics.iter().all(|nic| {
-        let has_v4 = nic.addresses.iter().any(|own| own.addr().is_ipv4());
-        let mut needed = nic.addresses.iter().filter(|own| own.addr().is_ipv4() == has_v4);
-        needed.all(|own| !losses.addresses.contains(&own.addr()))
+        let has_v4 = nic.addresses.iter().any(|network| network.addr().is_ipv4());
+        let mut needed = nic.addresses.iter().filter(|network| network.addr().is_ipv4() == has_v4);
+        needed.all(|network| !losses.addresses.contains(&network.addr()))
     });
     // A request that changes the server's addresses holds this lock.
     if repairer.is_due(losses)

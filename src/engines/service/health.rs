@@ -197,7 +197,7 @@ fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) ->
     }
     for ((port, bridge), nic) in found.into_iter().zip(&wanted).zip(nics) {
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
-            bridges::ensure_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
+            bridges::ensure_all(definition.addresses().filter(|config| config.bridge.as_ref() == Some(bridge)))?;
             files.attach(nic.number, &links()?, port, bridge)?;
             tracing::info!("vps" = %server_dir.server, %bridge, "plugged a server in again");
         }

@@ -84,8 +84,8 @@ impl Service {
         while let Ok((number, Answer { reply, software })) =
             received.recv_timeout(deadline.saturating_duration_since(Instant::now()))
         {
-            if let Some((server, own)) = replies.get_mut(number) {
-                *own = reply;
+            if let Some((server, result)) = replies.get_mut(number) {
+                *result = reply;
                 if let Some(run) = runs.get(server).filter(|_| reply.is_alive()) {
                     self.runs.set_pbx(*server, run.id, software);
                 }
@@ -192,7 +192,7 @@ impl Service {
             }
             (EngineKind::Lxc, HealthProbe::Command(line)) => {
                 return Ok(
-                    start_command(server_dir, line.clone()).map_or(HealthCheckResult::Unknown, |own| await_command(own).0)
+                    start_command(server_dir, line.clone()).map_or(HealthCheckResult::Unknown, |attached| await_command(attached).0)
                 );
             }
             (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) | (_, HealthProbe::Gateway(_)) => None,
@@ -266,7 +266,7 @@ pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
 
 /// Whether the calling thread's namespace knows the MAC address of a card's gateway, or learns it.
 fn resolve_gateway(nic: &NicConfig, interface: &str) -> HealthCheckResult {
-    let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(own, _)| *own == nic.gateway));
+    let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(address, _)| *address == nic.gateway));
     let resolve = format!("neighbour replace {} dev {interface} nud none use", nic.gateway);
     if !is_known() && network::ip(&resolve).is_err() {
         return HealthCheckResult::Unknown;

@@ -98,7 +98,7 @@ pub(super) fn boot_id() -> Result<String, Problem> {
 pub(super) fn saved_deadline(directory: &Path, server: ServerId) -> Result<Option<Deadline>, Problem> {
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
     let end = times.ends.iter().find_map(|(leased, end)| (*leased == server).then_some(*end));
-    let fenced_server = times.fenced.into_iter().find(|own| own.server == server);
+    let fenced_server = times.fenced.into_iter().find(|other_server| other_server.server == server);
     Ok(end.filter(|_| times.unplugs.contains(&server)).map(|end| Deadline { end, fenced_server }))
 }
 
@@ -112,10 +112,10 @@ impl ExpiryTimes {
 impl Table {
     fn fenced_after(&self, change: &Change<'_>) -> BTreeMap<ServerId, FencedServer> {
         let (mut fenced, renewed) =
-            (self.fenced.clone(), BTreeSet::from_iter(change.renewed.iter().map(|own| own.0)));
+            (self.fenced.clone(), BTreeSet::from_iter(change.renewed.iter().map(|entry| entry.0)));
         change.released.iter().chain(&renewed).for_each(|server| _ = fenced.remove(server));
-        let is_kept = |own: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&own.server);
-        fenced.extend(change.fenced.iter().filter(is_kept).map(|own| (own.server, own.clone())));
+        let is_kept = |server: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&server.server);
+        fenced.extend(change.fenced.iter().filter(is_kept).map(|server| (server.server, server.clone())));
         change.revoked.iter().for_each(|server| _ = fenced.remove(server));
         fenced
     }
@@ -146,7 +146,7 @@ impl Table {
         };
         let fenced = self.fenced_after(change);
         let ways = |all: &BTreeMap<ServerId, FencedServer>| {
-            Vec::from_iter(all.values().map(|own| (own.server, own.network.clone(), own.address)))
+            Vec::from_iter(all.values().map(|server| (server.server, server.network.clone(), server.address)))
         };
         let is_extension = leases.len() == self.leases.len()
             && self.leases.iter().all(is_extended)
@@ -170,8 +170,8 @@ impl Leases {
             (server, Lease { end: ends.get(&server).copied().unwrap_or_default(), grace, expiry })
         };
         let leases = BTreeMap::from_iter(saved.iter().map(lease));
-        let fenced = times.fenced.into_iter().filter(|own| leases.contains_key(&own.server));
-        let fenced = fenced.map(|own| (own.server, own)).collect();
+        let fenced = times.fenced.into_iter().filter(|server| leases.contains_key(&server.server));
+        let fenced = fenced.map(|server| (server.server, server)).collect();
         let table = Table { leases, fenced, sequence: times.sequence, revision: 0 };
         Ok(Self {
             directory: directory.to_owned(),

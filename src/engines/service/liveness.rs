@@ -43,18 +43,18 @@ struct PoolCheck {
 impl Service {
     pub(super) fn liveness(&self) -> Liveness {
         let (mut servers, pools, runs) = (self.runs.liveness(), self.pools.kinds(), self.runs.live());
-        for own in &mut servers {
-            own.gauges = runs.get(&own.server).map(|run| self.gauges_of(own.server, run)).unwrap_or_default();
-            own.memory_kills =
-                own.run_millis.and_then(|run| self.runs.memory_kills(&self.server_dirs.of(own.server), run));
-            own.pause = own
+        for liveness in &mut servers {
+            liveness.gauges = runs.get(&liveness.server).map(|run| self.gauges_of(liveness.server, run)).unwrap_or_default();
+            liveness.memory_kills =
+                liveness.run_millis.and_then(|run| self.runs.memory_kills(&self.server_dirs.of(liveness.server), run));
+            liveness.pause = liveness
                 .pause
-                .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(PauseReason::Other));
+                .or((liveness.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(PauseReason::Other));
         }
         let checks = held(&self.pool_checks.0);
         let liveness = |(pool, _)| {
             let check = checks.get(&pool);
-            PoolLiveness::new(pool, check.and_then(|own| own.fault), check.and_then(|own| own.flaws.clone()))
+            PoolLiveness::new(pool, check.and_then(|pool_check| pool_check.fault), check.and_then(|check| check.flaws.clone()))
         };
         Liveness { servers, pools: pools.into_iter().map(liveness).collect() }
     }

@@ -37,7 +37,7 @@ impl Service {
         let LeaseGrant { sequence, until_millis, renewed, released, revoked, fenced } = grant;
         let (made, end, now) =
             (Duration::from_nanos(*sequence), Duration::from_millis(*until_millis), since_boot());
-        if fenced.iter().map(|own| own.confirmed_at).chain([made]).any(|time| time > now) {
+        if fenced.iter().map(|server| server.confirmed_at).chain([made]).any(|time| time > now) {
             let now = now.as_nanos();
             return Err(invalid(format!(
                 "the sequence {sequence} is in the future; the boot clock shows {now} ns"

@@ -61,8 +61,8 @@ impl Router {
     /// and the routed ranges.
     pub(super) fn passed_addresses(&self) -> Vec<ipnet::IpNet> {
         let Some(routing) = self.wanted() else { return Vec::new() };
-        let routed = routing.networks.iter().filter(|own| own.is_routed).map(|own| own.range);
-        routing.held().map(|own| own.outside.address.into()).chain(routed).collect()
+        let routed = routing.networks.iter().filter(|network| network.is_routed).map(|network| network.range);
+        routing.held().map(|server| server.outside.address.into()).chain(routed).collect()
     }
 
     /// Stores and applies a routing, and returns what the host sees of it.

@@ -287,7 +287,7 @@ impl Runs {
     /// Changes a server's entry, unless that is no longer about the process of `run`.
     fn edit_run(&self, server: ServerId, run: Run, change: impl FnOnce(&mut Entry)) {
         let mut table = held(&self.table);
-        let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|own| own.process == run.process);
+        let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|other_run| other_run.process == run.process);
         if let Some(entry) = table.get_mut(&server).filter(is_same) {
             change(entry);
         }

@@ -53,7 +53,7 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
         SessionRequest::Download(file, from) => service.download(&file, from, session).map(done),
         SessionRequest::Upload(file) => service.upload(&file, session).map(|_| 0),
         SessionRequest::ListedUpload(file) => {
-            let json = service.upload(&file, session)?.and_then(|own| serde_json::to_vec(&own).ok());
+            let json = service.upload(&file, session)?.and_then(|replaced| serde_json::to_vec(&replaced).ok());
             let _gone = json.map(|json| session.send(Frame::Data(json)));
             Ok(0)
         }

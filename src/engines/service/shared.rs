@@ -181,7 +181,7 @@ impl Service {
         self.keep_uefi_variables(pool, server)?;
         drop(lock);
         let home = pool.store(server)?.home();
-        let due = Vec::from_iter(held(&self.manifests.0).extract_if(.., |(own, _), _| own == name));
+        let due = Vec::from_iter(held(&self.manifests.0).extract_if(.., |(held, _), _| held == name));
         due.iter().try_for_each(|(_, manifest)| manifests::write_synced(&home, manifest))
     }
 }

@@ -122,7 +122,7 @@ impl Service {
                 process.filter(|_| definition.engine == EngineKind::Lxc && next_poll <= waited)
             {
                 next_poll = waited + NetworkRepairer::POLL_INTERVAL;
-                let given = Vec::from_iter(definition.addresses().map(|own| own.address));
+                let given = Vec::from_iter(definition.addresses().map(|config| config.address));
                 let names = NicNames::read(&server_dir.folder);
                 if repairer.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
                     network_losses::restore(server_dir, guest);

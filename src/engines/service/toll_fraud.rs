@@ -25,7 +25,7 @@ impl Service {
         let TollOrders { spared, for_carriers, for_server, for_hook, is_lifted } = orders;
         if [spared.len(), for_carriers.len(), for_server.len(), for_hook.len()]
             .iter()
-            .any(|own| TollOrders::MAX < *own)
+            .any(|candidate| TollOrders::MAX < *candidate)
         {
             return Err(invalid(format!("a request has at most {} calls", TollOrders::MAX)));
         }
@@ -34,9 +34,9 @@ impl Service {
         let mut outcome =
             notify_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
         let is_own =
-            |own: &&EndingRequest| definition.addresses().any(|nic| nic.address.addr() == own.own.ip());
+            |request: &&EndingRequest| definition.addresses().any(|nic| nic.address.addr() == request.own.ip());
         let inward =
-            for_server.iter().filter(is_own).filter_map(|own| wake::datagram(own.peer, own.own, &own.text));
+            for_server.iter().filter(is_own).filter_map(|request| wake::datagram(request.peer, request.own, &request.text));
         let inward = Vec::from_iter(inward);
         if run.engine == EngineKind::Lxc && !inward.is_empty() {
             outcome = outcome.and(wake::from_container(&run.pidfd, &inward));
@@ -67,7 +67,7 @@ fn notify_carriers(
     let links = netlink::links().failed_to("list the host's interfaces")?;
     for address in definition.addresses() {
         let own = requests.iter().filter(|request| request.own.ip() == address.address.addr());
-        let packets = Vec::from_iter(own.filter_map(|own| wake::datagram(own.own, own.peer, &own.text)));
+        let packets = Vec::from_iter(own.filter_map(|request| wake::datagram(request.own, request.peer, &request.text)));
         let nic = settings.nics.iter().find(|nic| nic.number == address.number && !packets.is_empty());
         if let Some((nic, port)) = nic.zip(files.port(address.number, &links)) {
             wake::from_port(&port.name, (address, nic.mac), &packets)?;

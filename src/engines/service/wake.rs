@@ -25,14 +25,14 @@ impl Service {
         let server_dir = self.server_dirs.of(server);
         // A machine gets a new MAC address only at its next start.
         let first_mac = guest(&server_dir).and_then(|guest| guest.state().mac);
-        for own in definition.addresses().filter(|own| own.bridge.is_some()) {
+        for config in definition.addresses().filter(|config| config.bridge.is_some()) {
             let its = Vec::from_iter(
-                connections.iter().filter(|it| it.own.ip() == own.address.addr()).filter_map(wake::bare_ack),
+                connections.iter().filter(|it| it.own.ip() == config.address.addr()).filter_map(wake::bare_ack),
             );
-            let nic = definition.nics().position(|nic| nic.number == own.number).unwrap_or(0);
+            let nic = definition.nics().position(|nic| nic.number == config.number).unwrap_or(0);
             if !its.is_empty() {
-                let mac = first_mac.filter(|_| nic == 0).unwrap_or(own.mac);
-                wake::from_port(&ports::tap_name(&server_dir.name, nic), (own, mac), &its)?;
+                let mac = first_mac.filter(|_| nic == 0).unwrap_or(config.mac);
+                wake::from_port(&ports::tap_name(&server_dir.name, nic), (config, mac), &its)?;
             }
         }
         Ok(())

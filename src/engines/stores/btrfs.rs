@@ -246,8 +246,8 @@ impl VolumeStore for Btrfs {
         for point in self.tree.points(server)? {
             let path = self.tree.point((server, point));
             match describe(&path) {
-                Ok(own) if own.is_read_only => {
-                    found.push((own.id, Snapshot { point, guid: own.received_uuid.unwrap_or(own.uuid) }))
+                Ok(subvolume) if subvolume.is_read_only => {
+                    found.push((subvolume.id, Snapshot { point, guid: subvolume.received_uuid.unwrap_or(subvolume.uuid) }))
                 }
                 Err(problem) if path.exists() => return Err(problem),
                 // The snapshot was made writable by hand, or dropped just now.

@@ -90,7 +90,7 @@ impl Disk {
     /// Whether a person means this disk by this word.
     pub(super) fn is(&self, word: &str) -> bool {
         let real = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
-        let is_same = |name: &str| name == word || real(name).is_some_and(|own| Some(own) == real(word));
+        let is_same = |name: &str| name == word || real(name).is_some_and(|path| Some(path) == real(word));
         self.name.as_deref().map_or(word == MISSING_DISK, is_same)
     }
 }

@@ -173,7 +173,7 @@ impl VolumeStore for Qcow2 {
                 convert(("raw", &source.join(RAW_DISK)), ("qcow2", &draft.join(DISK)), context)?;
             }
             let mut own = self.snapshots(server)?.into_iter().filter(|_| draft.join(DISK).exists());
-            if let Some(snapshot) = own.find(|own| Some((server, own.point)) == from) {
+            if let Some(snapshot) = own.find(|other_snapshot| Some((server, other_snapshot.point)) == from) {
                 let mut add = command("qemu-img");
                 add.args(["bitmap", "--add", "-f", "qcow2"]).arg(draft.join(DISK));
                 program::run(add.arg(bitmap_name(snapshot.guid)), context)?;

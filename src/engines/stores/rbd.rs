@@ -248,7 +248,7 @@ impl SharedPool {
     /// The caller holds the lock.
     fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         let (device, record) =
-            (self.device(server), self.record(server)?.filter(|own| own.stage != Stage::Removed));
+            (self.device(server), self.record(server)?.filter(|other_record| other_record.stage != Stage::Removed));
         let mut record =
             record.ok_or_else(|| failed(format!("the image of {server} is not attached to this host")))?;
         if device.mounted().is_none() {
@@ -326,7 +326,7 @@ impl SharedPool {
     }
 
     fn release(&self, server: ServerId) -> Result<(), Problem> {
-        let (claims, opened_in) = (self.claims(server), self.record(server)?.map(|own| own.opened_in));
+        let (claims, opened_in) = (self.claims(server), self.record(server)?.map(|record| record.opened_in));
         let is_taken = claims.is_taken(&claims.read()?, opened_in.unwrap_or_default());
         self.disconnect(server, if is_taken { Duration::ZERO } else { FLUSH_TIMEOUT })?;
         [self.device(server).image, disk::name_of(server)].iter().try_for_each(|image| claims.forget_own(image))?;
@@ -339,10 +339,10 @@ impl SharedPool {
         let _lock = self.lock(server)?;
         if let Some(record) = self
             .record(server)?
-            .filter(|own| own.stage == Stage::Left || (has_left && own.stage != Stage::Removed))
+            .filter(|other_record| other_record.stage == Stage::Left || (has_left && other_record.stage != Stage::Removed))
         {
             let store = self.ceph.size(&self.device(server).image)?.map(|_| self.connect(server)).transpose()?;
-            let has_data = store.map(|own| own.servers()).transpose()?.is_some_and(|all| all.contains(&server));
+            let has_data = store.map(|store| store.servers()).transpose()?.is_some_and(|all| all.contains(&server));
             let stage = if has_data { Stage::Left } else { Stage::Removed };
             self.save(server, Record { stage, ..self.record(server)?.unwrap_or(record) })?;
         }
@@ -350,7 +350,7 @@ impl SharedPool {
     }
 
     fn finish_removal(&self, server: ServerId) -> Result<(), Problem> {
-        let Some(record) = self.record(server)?.filter(|own| own.stage == Stage::Removed) else { return Ok(()) };
+        let Some(record) = self.record(server)?.filter(|other_record| other_record.stage == Stage::Removed) else { return Ok(()) };
         let claims = self.claims(server);
         self.release(server)?;
         if !claims.is_taken(&claims.read()?, record.opened_in) {

@@ -14,7 +14,7 @@ pub(super) fn choose(
     inventory: &[(RecoveryPointId, Guid)],
     expected: Option<RecoveryPointId>,
 ) -> (Option<Snapshot>, Option<String>) {
-    let mut common = candidates.iter().copied().filter(|own| inventory.contains(&(own.point, own.guid)));
+    let mut common = candidates.iter().copied().filter(|snapshot| inventory.contains(&(snapshot.point, snapshot.guid)));
     let base = common.clone().find(|base| Some(base.point) == expected).or_else(|| common.next());
     let reason = match (expected, base.map(|base| base.point)) {
         (Some(expected), Some(other)) if expected != other => {

@@ -38,11 +38,11 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         .map_err(io::Error::other)?;
     let mut own = part.store.snapshots(server).map_err(io::Error::other)?;
     if part.store.inbox().needs_full_stream(server, point) {
-        own.retain(|own| own.point == point);
+        own.retain(|snapshot| snapshot.point == point);
     }
     part.line.send_message(&Message::Inventory(
         part.store.kind(),
-        own.iter().map(|own| (own.point, own.guid)).collect(),
+        own.iter().map(|snapshot| (snapshot.point, snapshot.guid)).collect(),
     ))?;
     let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
@@ -50,7 +50,7 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     let spool = part.store.inbox().spool(server, point);
     let mut result = Ok(());
     if !own.contains(&header.snapshot) {
-        if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|own| own.point == point) {
+        if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|snapshot| snapshot.point == point) {
             return Err(frame::unexpected_message());
         }
         result = receive_stream(part, &header, &plan, &spool);

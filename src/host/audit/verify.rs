@@ -190,7 +190,7 @@ impl<'a> Reader<'a> {
 
     fn take_text(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
         // A key that stands twice would show one value to this reader and another to the next.
-        if matches!(line, Line::Record(_)) && !serde_json::to_string(&line).is_ok_and(|own| own == text) {
+        if matches!(line, Line::Record(_)) && !serde_json::to_string(&line).is_ok_and(|serde_json| serde_json == text) {
             return Err("the record is not written as an export writes it");
         }
         self.take(line)?;

@@ -143,7 +143,7 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
 
 /// Fits the events to this host. Returns the jobs that are left out, each with its site.
 fn adapt_to_host(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
-    let pools = model.compute().host(config.host).map_or(&[][..], |own| &own.capabilities.pools);
+    let pools = model.compute().host(config.host).map_or(&[][..], |host| &host.capabilities.pools);
     let (mut left_out, mut homeless) = (Vec::new(), None);
     events.retain_mut(|recorded| match state::fit(&mut recorded.event, config.host, pools) {
         Ok(()) => true,

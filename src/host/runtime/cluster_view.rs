@@ -17,7 +17,7 @@ pub(crate) fn cluster_view(
     trusted: Vec<[u8; 32]>,
 ) -> ClusterView {
     let own = overview.hosts.iter().find(|host| host.host == overview.host);
-    let provisional = own.map_or(0, |own| own.status.firewall.provisional);
+    let provisional = own.map_or(0, |host_overview| host_overview.status.firewall.provisional);
     ClusterView {
         is_from_log: false,
         cluster: overview.cluster,

@@ -88,7 +88,7 @@ impl SelfTest {
         let own = config.cluster.hosts.get(&config.host);
         Arc::new(Self {
             config: config.selftest.clone(),
-            own: own.map(|own| own.addresses().collect()).unwrap_or_default(),
+            own: own.map(|host_config| host_config.addresses().collect()).unwrap_or_default(),
             devices: tested_devices(config).to_vec(),
             host,
             workers,

@@ -550,8 +550,8 @@ impl Startup<'_> {
             signed_in: http_server.session_sources(),
         });
         self.start_background_task(VersionReporter { host: host(), kernel: kernel_release() });
-        if let Some(own) = self.config.cluster.hosts.get(&self.config.host) {
-            self.start_background_task(AddressReporter::new(host(), own.clone()));
+        if let Some(config) = self.config.cluster.hosts.get(&self.config.host) {
+            self.start_background_task(AddressReporter::new(host(), config.clone()));
         }
         self.start_background_task(LogMaintenance { host: host() });
         self.start_background_task(EarlierChoices::new(host()));

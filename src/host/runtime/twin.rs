@@ -67,5 +67,5 @@ fn running_twice(found: &str, data: &Path) -> String {
 fn own_address(config: &Config) -> SocketAddr {
     let listen = config.cluster.listen;
     let named = config.cluster.hosts.get(&config.host).filter(|_| listen.ip().is_unspecified());
-    named.map_or(listen, |own| SocketAddr::new(own.address.ip(), listen.port()))
+    named.map_or(listen, |host_config| SocketAddr::new(host_config.address.ip(), listen.port()))
 }

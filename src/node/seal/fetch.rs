@@ -172,7 +172,7 @@ pub fn file_part<D: Disk>(
     let state = [false, true]
         .map(|is_past| Name { chapter, is_past })
         .into_iter()
-        .find(|own| own.extension() == name);
+        .find(|other_name| other_name.extension() == name);
     let file = chapter::file_names()
         .find(|known| *known == name)
         .map(|name| chapter::directory_of(data, chapter).join(name));

@@ -95,7 +95,7 @@ mod tests {
         for number in 1..=2_000 {
             kept.push((LogIndex::new(number), 16 << 20, number));
             let removed = surplus(kept.clone());
-            kept.retain(|(_, _, own)| !removed.contains(own));
+            kept.retain(|(_, _, other_kept)| !removed.contains(other_kept));
         }
         let longest = kept.windows(2).map(|pair| pair[1].2 - pair[0].2).max();
         assert_eq!((kept.len(), kept[0].2, kept[63].2), (64, 1, 2_000));

@@ -72,7 +72,7 @@ fn has_all(header: &Header) -> bool {
 }
 
 fn is_same(folded: Folded, saved: &Folded, with_attacks: bool) -> bool {
-    let hash = |own: &Folded| projections::state_hash(&own.model, &own.views);
+    let hash = |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
     if with_attacks {
         hash(&folded) == hash(saved)
     } else {

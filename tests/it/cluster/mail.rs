@@ -196,8 +196,8 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     wait_until("the audit log tells refused test mails from accepted ones", || {
         let audit = script.ask(&cluster, "GET /audit?per=100", &serde_json::Value::Null).unwrap();
         let tests =
-            audit["items"].as_array().unwrap().iter().filter(|own| own["path"] == "/api/v1/mail/test");
-        let outcomes = Vec::from_iter(tests.map(|own| own["result"].as_str().unwrap()));
+            audit["items"].as_array().unwrap().iter().filter(|candidate| candidate["path"] == "/api/v1/mail/test");
+        let outcomes = Vec::from_iter(tests.map(|test| test["result"].as_str().unwrap()));
         outcomes == [["error"; 5].as_slice(), &["success"; 3]].concat()
     });
 }

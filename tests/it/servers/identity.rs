@@ -77,7 +77,7 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     with_input(&lab, Host1, "server password pbx", "the second word");
     let own = lab.shell_at(Host1, "pbx", &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"));
     let differences =
-        |other: &str| own.lines().zip(other.lines()).filter(|(own, other)| own != other).count();
+        |other: &str| own.lines().zip(other.lines()).filter(|(candidate, other)| candidate != other).count();
     assert_eq!(differences(&first), 2, "{first}");
 
     let password = lab.add_repository(&repository);

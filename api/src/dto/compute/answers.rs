@@ -31,12 +31,12 @@ const CUT_OFF: [AlertKind; 5] = [
 impl ComputeView<'_> {
     pub(super) fn answers(self, overview: &Overview, rights: &Rights) -> OverviewAnswers {
         let mut external = self.views.endpoints.iter().map(|(network, _)| network).collect::<Vec<_>>();
-        external.retain(|own| rights.has(Privilege::SipRead) && self.compute.sender_of(own.addr()).is_none());
+        external.retain(|network| rights.has(Privilege::SipRead) && self.compute.sender_of(network.addr()).is_none());
         let unseen = Service::default();
         let systems = external.iter().map(|network| {
             let seen = self.health.iter().filter_map(|(_, report)| report.systems.get(network));
-            let rank = |own: &&Service| {
-                (own.state == ServiceState::Failing, own.state == ServiceState::Answering, own.phones)
+            let rank = |service: &&Service| {
+                (service.state == ServiceState::Failing, service.state == ServiceState::Answering, service.phones)
             };
             seen.max_by_key(rank).unwrap_or(&unseen)
         });
@@ -59,13 +59,13 @@ const fn exceeds(part: u64, percent: u64, whole: u64) -> bool {
 }
 
 fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
-    let count = |state: ServiceState| external.iter().filter(|own| own.state == state).count();
-    let sum = |value: fn(&Service) -> u32| external.iter().map(|own| u64::from(value(own))).sum::<u64>();
+    let count = |state: ServiceState| external.iter().filter(|service| service.state == state).count();
+    let sum = |value: fn(&Service) -> u32| external.iter().map(|service| u64::from(value(service))).sum::<u64>();
     let systems = health.servers - health.stopped + external.len();
     let down = health.down + count(ServiceState::Silent);
     let failing = health.failing + count(ServiceState::Failing);
-    let registered = health.phones + sum(|own| own.phones.or(own.at_least_phones).unwrap_or(0));
-    let refused = health.failing_accounts + sum(|own| own.failing_accounts);
+    let registered = health.phones + sum(|service| service.phones.or(service.at_least_phones).unwrap_or(0));
+    let refused = health.failing_accounts + sum(|service| service.failing_accounts);
     let answering = health.answering + count(ServiceState::Answering);
     let unchecked = systems.saturating_sub(answering + down + failing);
     let is_troubled = exceeds((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)

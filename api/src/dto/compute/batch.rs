@@ -76,7 +76,7 @@ impl ComputeView<'_> {
             failed,
             cancelled,
             as_of: rows.as_of,
-            rows: rows.map(|own| BatchRow { update: self.update_of(batch, own.1), ..row(batch, own) }).items,
+            rows: rows.map(|entry| BatchRow { update: self.update_of(batch, entry.1), ..row(batch, entry) }).items,
         }
     }
 }

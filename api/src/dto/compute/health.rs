@@ -76,12 +76,12 @@ impl<'a> ComputeView<'a> {
             (ServerTrouble::Down, is_down),
             (
                 ServerTrouble::Failing,
-                !is_down && service.is_some_and(|own| own.state == ServiceState::Failing),
+                !is_down && service.is_some_and(|other_service| other_service.state == ServiceState::Failing),
             ),
             (ServerTrouble::Alert, alerts.iter().any(has_no_other_word)),
             (
                 ServerTrouble::BadCalls,
-                service.and_then(|own| own.recent_calls.as_ref()).is_some_and(|own| 0 < own.bad),
+                service.and_then(|other_service| other_service.recent_calls.as_ref()).is_some_and(|calls| 0 < calls.bad),
             ),
             (ServerTrouble::NoCopy, is_here && copied_at.is_none()),
             (ServerTrouble::LateCopy, self.has_late_recovery_point(server)),

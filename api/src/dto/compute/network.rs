@@ -23,7 +23,7 @@ impl ComputeView<'_> {
     ) -> ServerNetwork {
         let is_own = |server: &&Server| {
             rights.reaches(&server.profile.customer)
-                && server.profile.addresses().any(|own| network.range.contains(&own.address))
+                && server.profile.addresses().any(|address| network.range.contains(&address.address))
         };
         let mut shown = self.network(network);
         shown.offered_to.retain(|name| name == "all" || rights.reaches(name));

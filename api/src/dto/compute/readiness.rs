@@ -69,7 +69,7 @@ impl ComputeView<'_> {
     ) -> Readiness {
         let readiness::Readiness { hosts, backups, alerts, gaps } = found;
         let those = |is_so: fn(&BackedUp<'_>) -> bool| {
-            names(backups.iter().filter(|own| is_so(own)).map(|own| own.server))
+            names(backups.iter().filter(|backed_up| is_so(backed_up)).map(|backed_up| backed_up.server))
         };
         let gap = |gap: &Gap<'_>| ReadinessGap {
             kind: gap.kind.name().into(),
@@ -79,12 +79,12 @@ impl ComputeView<'_> {
         };
         let mut hosts = Vec::from_iter(hosts.iter().map(|host| self.host_readiness(host, cluster)));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
-        let proof = |own: &BackedUp<'_>| ServerProof {
-            name: own.server.profile.name.clone(),
-            proven_at: own.server.backup_tested_at().map(Time::from),
+        let proof = |backed_up: &BackedUp<'_>| ServerProof {
+            name: backed_up.server.profile.name.clone(),
+            proven_at: backed_up.server.backup_tested_at().map(Time::from),
         };
         let mut proofs =
-            Vec::from_iter(backups.iter().filter(|own| own.state != BackupState::None).map(proof));
+            Vec::from_iter(backups.iter().filter(|backed_up| backed_up.state != BackupState::None).map(proof));
         proofs.sort_by(|one, other| one.name.cmp(&other.name));
         Readiness {
             ok: gaps.is_empty(),
@@ -92,11 +92,11 @@ impl ComputeView<'_> {
             backups: BackupReadiness {
                 ok: backups
                     .iter()
-                    .all(|own| own.state == BackupState::Fresh && own.is_outside && own.restore_test_gap.is_none()),
-                fresh: those(|own| own.state == BackupState::Fresh),
-                late: those(|own| own.state == BackupState::Late),
-                no_backup: those(|own| own.state == BackupState::None),
-                outside: those(|own| own.is_outside),
+                    .all(|backed_up| backed_up.state == BackupState::Fresh && backed_up.is_outside && backed_up.restore_test_gap.is_none()),
+                fresh: those(|backed_up| backed_up.state == BackupState::Fresh),
+                late: those(|backed_up| backed_up.state == BackupState::Late),
+                no_backup: those(|backed_up| backed_up.state == BackupState::None),
+                outside: those(|backed_up| backed_up.is_outside),
                 proofs,
             },
             alerts: AlertReadiness {
@@ -122,7 +122,7 @@ impl ComputeView<'_> {
                 self.survival(server, *outcome, host.gap_of(self.hosting, cluster, server, *outcome))
             }));
         let those = |outcome: SurvivalFate| {
-            let with_outcome = host.outcomes.iter().zip(&servers).filter(|(_, own)| own.fate == outcome);
+            let with_outcome = host.outcomes.iter().zip(&servers).filter(|(_, survival)| survival.fate == outcome);
             names(with_outcome.map(|((server, _), _)| *server))
         };
         HostReadiness {
@@ -133,7 +133,7 @@ impl ComputeView<'_> {
             require_person: those(SurvivalFate::NeedsPerson),
             no_copy: those(SurvivalFate::NoCopy),
             switched_off: those(SurvivalFate::SwitchedOff),
-            loss_seconds: servers.iter().filter_map(|own| own.loss_seconds).max(),
+            loss_seconds: servers.iter().filter_map(|server| server.loss_seconds).max(),
             servers,
         }
     }

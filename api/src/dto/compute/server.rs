@@ -80,7 +80,7 @@ impl ComputeView<'_> {
             firmware: (!is_container).then(|| firmware(options)),
             failover: self.failover(server),
             taken_over_by: self.compute.taken_over_by(server.id).map(|away| away.site.clone()),
-            from_site: self.compute.source_server(server.id).map(|own| own.site.clone()),
+            from_site: self.compute.source_server(server.id).map(|source_server| source_server.site.clone()),
             endings: self.endings_without_output(server),
             host: self.host(server.place.host),
             former_host: server.former_place.as_ref().map(|place| self.host(place.host)),
@@ -102,8 +102,8 @@ impl ComputeView<'_> {
             time_zone: ServerOption::time_zone(options).cloned(),
             allow_emulation: profile.may_emulate,
             grace_seconds: profile.grace_seconds,
-            network: primary.map(|own| own.network.clone()),
-            address: primary.map(|own| own.address.to_string()),
+            network: primary.map(|address| address.network.clone()),
+            address: primary.map(|address| address.address.to_string()),
             mac: profile.nics.first().map(|nic| nic.mac.to_string()),
             nics: profile.nics.iter().map(|nic| self.nic(nic)).collect(),
             running_mac: running_mac(server).map(|mac| mac.to_string()),
@@ -143,10 +143,10 @@ impl ComputeView<'_> {
     }
 
     fn nic(self, nic: &event::Nic) -> ServerNic {
-        let network = nic.addresses.first().and_then(|own| self.compute.network(&own.network));
-        let shown = |own: &event::NicAddress| ServerAddress {
-            network: own.network.clone(),
-            address: own.address.to_string(),
+        let network = nic.addresses.first().and_then(|address| self.compute.network(&address.network));
+        let shown = |address: &event::NicAddress| ServerAddress {
+            network: address.network.clone(),
+            address: address.address.to_string(),
         };
         ServerNic {
             name: nic.name(),

@@ -106,14 +106,14 @@ impl<'a> ComputeView<'a> {
             running_as: here.map(|server| server.profile.name.clone()),
             check: points().rev().find_map(|point| self.restore_test_result(point)),
             at_source: reported.map(|reported| reported.state.name().into()),
-            customer: reported.and_then(|reported| reported.settings.as_ref()).map(|own| own.customer.clone()),
+            customer: reported.and_then(|reported| reported.settings.as_ref()).map(|source| source.customer.clone()),
         }
     }
 
     fn networks_of_source(self, source: &str, policy: &SourcePolicy) -> Vec<SiteNetwork> {
-        let mapped = policy.networks.iter().map(|(theirs, own)| SiteNetwork {
+        let mapped = policy.networks.iter().map(|(theirs, network)| SiteNetwork {
             network: theirs.clone(),
-            to: self.compute.network(own).map(|network| network.name.clone()),
+            to: self.compute.network(network).map(|network| network.name.clone()),
         });
         let mut networks = Vec::from_iter(mapped);
         for spec in self.newest_points_of(source).map(|point| self.compute.spec_at_source(point)) {

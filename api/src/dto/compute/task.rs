@@ -51,7 +51,7 @@ impl<'a> ComputeView<'a> {
         let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
         let (failure, cancelled_by) = failure_and_canceller(task);
         let addresses =
-            || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
+            || profile.into_iter().flat_map(|spec| spec.addresses()).map(|address| address.address.to_string());
         let leaves_cluster = task.site.is_some() || task.repository.is_some();
         let (wait, waits_for) = self.waiting_reason(task).unzip();
         let fallback_reason =

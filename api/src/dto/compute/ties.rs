@@ -38,7 +38,7 @@ impl ComputeView<'_> {
             let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
             copies
                 .iter()
-                .filter(|(own, _)| *own == kind)
+                .filter(|(tie_kind, _)| *tie_kind == kind)
                 .for_each(|(_, name)| *counts.entry(name).or_default() += 1);
             all.extend(counts.into_iter().map(|(name, count)| {
                 let detail = format!("{count} {} of {name}", if count == 1 { one } else { many });

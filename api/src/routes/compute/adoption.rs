@@ -77,7 +77,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
 fn is_at(pool: &Pool, path: &str) -> bool {
     let in_ceph = pool.location.split_once('/').filter(|_| pool.kind == StoreKind::Rbd);
     pool.location.trim_end_matches('/') == path.trim_end_matches('/')
-        || in_ceph.is_some_and(|(_, own)| own == path)
+        || in_ceph.is_some_and(|(_, in_ceph)| in_ceph == path)
 }
 
 /// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
@@ -213,7 +213,7 @@ impl<'a> AdoptionCandidate<'a> {
     fn shown(self) -> dto::Holding {
         let (spec, nics) = (self.spec(), self.manifest().into_iter().flat_map(|manifest| &manifest.nics));
         let mut networks =
-            Vec::from_iter(nics.flat_map(|nic| &nic.addresses).map(|own| self.network(own)));
+            Vec::from_iter(nics.flat_map(|nic| &nic.addresses).map(|address| self.network(address)));
         networks.dedup();
         dto::Holding {
             id: self.held.server.to_string(),

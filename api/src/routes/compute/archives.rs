@@ -172,12 +172,12 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
     let slot = call.stream_slot()?;
     let (manifest, first_bytes) = read_head(parts).await?;
-    let nic = nic_for(manifest.as_ref().is_none_or(|own| !own.nics.is_empty()), wanted, query.isolated)?;
+    let nic = nic_for(manifest.as_ref().is_none_or(|other_manifest| !other_manifest.nics.is_empty()), wanted, query.isolated)?;
     let new = incoming_server(&query, manifest.as_ref(), nic.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
     let (app, write, given) = (call.app.clone(), call.write()?, new.spec.clone());
-    let original = manifest.as_ref().map(|own| own.id);
+    let original = manifest.as_ref().map(|other_manifest| other_manifest.id);
     let import =
         Box::new(NewImport { new, host, pool: query.pool, original, with_trunks: query.with_trunks });
     let command = if query.keep_settings {

@@ -188,7 +188,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let nic = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
     let (app, customer) = (call.app.clone(), customer.as_deref().map(plain_name));
     let given =
-        app.ports.reads.views().compute.points().find(|own| own.id == point).map(|own| own.profile.clone());
+        app.ports.reads.views().compute.points().find(|recovery_point| recovery_point.id == point).map(|recovery_point| recovery_point.profile.clone());
     let command = match (keep_settings, NewRestore { point, name, nic, with_trunks, customer }) {
         (true, new) => ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
         (false, NewRestore { customer: None, name, nic, .. }) => {

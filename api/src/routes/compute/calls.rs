@@ -161,9 +161,9 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     }
     messages.sort_by_key(|message| message.micros);
     let mut seen = BTreeMap::new();
-    messages.retain(|own| {
-        seen.insert((own.inbound, own.text.clone()), own.micros)
-            .is_none_or(|at| SAME_WITHIN_MICROS <= own.micros - at)
+    messages.retain(|message| {
+        seen.insert((message.inbound, message.text.clone()), message.micros)
+            .is_none_or(|at| SAME_WITHIN_MICROS <= message.micros - at)
     });
     Ok(CallTrace { call, messages, more: answer.more, gaps: answer.gaps })
 }

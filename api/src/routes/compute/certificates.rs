@@ -64,7 +64,7 @@ fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
 /// `None` if the caller may not see it.
 fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
     let customer =
-        Some(own.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|own| rights.reaches(own))?;
+        Some(own.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|candidate| rights.reaches(candidate))?;
     let of_order = own.record.failed.as_ref().map(|failed| match &failed.hook_problem {
         Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
         Some(_) | None => failed.problem.clone(),
@@ -92,12 +92,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (Search { q, page, per }, rights, now) = (call.query()?, call.rights()?, context.now());
     let (page, part) = (page::parse(page, per)?, plain_dns_name(&q.unwrap_or_default()));
     context.json(&context.view(|views| {
-        let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|own| row(own, rights, now)));
-        rows.retain(|own| {
-            own.names.iter().chain(&own.server).chain([&own.customer]).any(|name| name.contains(&part))
+        let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|certificate| row(certificate, rights, now)));
+        rows.retain(|certificate| {
+            certificate.names.iter().chain(&certificate.server).chain([&certificate.customer]).any(|name| name.contains(&part))
         });
-        rows.sort_by_cached_key(|own| (own.problem.is_none(), own.server.clone()));
-        paginate((&call.pages, ComputeView::new(views, now)), (rows, page), |own| own.server.clone())
+        rows.sort_by_cached_key(|certificate| (certificate.problem.is_none(), certificate.server.clone()));
+        paginate((&call.pages, ComputeView::new(views, now)), (rows, page), |certificate| certificate.server.clone())
     }))
 }
 
@@ -126,7 +126,7 @@ async fn change(call: Call, command: fn(String) -> CertificateCommand) -> Result
 
 async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let settings = context.view(|views| views.compute.acme().map(|own| own.settings.clone()));
+    let settings = context.view(|views| views.compute.acme().map(|acme| acme.settings.clone()));
     context.json(&settings.map_or_else(
         Acme::default,
         |AcmeSettings { directory, email, directory_ca, dns_hook, .. }| Acme {
@@ -141,7 +141,7 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
 async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     require_all_customers(call.rights()?)?;
     let PutAcme { directory, email, directory_ca, dns_hook, eab_key_id, eab_hmac_key } = call.json().await?;
-    let binding = match [eab_key_id, eab_hmac_key].map(|own| own.filter(|text| !text.trim().is_empty())) {
+    let binding = match [eab_key_id, eab_hmac_key].map(|candidate| candidate.filter(|text| !text.trim().is_empty())) {
         [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,
         [None, None] => None,
         [id, _] => {
@@ -154,10 +154,10 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     };
     call.catch_up_with_log().await;
     let (directory, app) = (directory.trim().to_owned(), call.app.clone());
-    let was_inside = |own: &AcmeSet| own.settings.directory == directory && own.settings.may_be_inside;
-    let may_be_inside = call.audit_caller()?.credential.is_some_and(|own| own.kind == CredentialKind::LocalToken)
+    let was_inside = |acme_set: &AcmeSet| acme_set.settings.directory == directory && acme_set.settings.may_be_inside;
+    let may_be_inside = call.audit_caller()?.credential.is_some_and(|credential| credential.kind == CredentialKind::LocalToken)
         || app.ports.reads.views().compute.acme().is_some_and(was_inside);
-    let [directory_ca, dns_hook] = [directory_ca, dns_hook].map(|own| own.filter(|text| !text.is_empty()));
+    let [directory_ca, dns_hook] = [directory_ca, dns_hook].map(|other_dns_hook| other_dns_hook.filter(|text| !text.is_empty()));
     let settings =
         AcmeSettings { directory, email: plain_email(&email), directory_ca, dns_hook, may_be_inside };
     check_acme(&settings)?;

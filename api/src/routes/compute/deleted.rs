@@ -87,14 +87,14 @@ async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
 
 /// The last one first.
 fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> {
-    views.compute.kept_customers().rev().filter(|own| own.stage == CustomerStage::Removed)
+    views.compute.kept_customers().rev().filter(|customer| customer.stage == CustomerStage::Removed)
 }
 
 /// Finds the last removed customer of a name, or else one by his id.
 fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
     let name = short_name(typed);
-    let by_id = || removed_customers(views).find(|own| own.removed_at.nanos().to_string() == typed);
-    removed_customers(views).find(|own| own.name == name).or_else(by_id).cloned()
+    let by_id = || removed_customers(views).find(|customer| customer.removed_at.nanos().to_string() == typed);
+    removed_customers(views).find(|customer| customer.name == name).or_else(by_id).cloned()
 }
 
 async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
@@ -112,8 +112,8 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
         let all = removed_customers(views).filter(|_| rights.reaches_all()).collect();
         let shown = ComputeView::new(views, now);
         Ok::<_, ApiError>(
-            paginate((&call.pages, shown), (all, page), |own: &&KeptCustomer| own.removed_at.nanos())
-                .map(|own| shown.removed_customer(own)),
+            paginate((&call.pages, shown), (all, page), |customer: &&KeptCustomer| customer.removed_at.nanos())
+                .map(|customer| shown.removed_customer(customer)),
         )
     })?)
 }
@@ -126,7 +126,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let undelete = CustomerCommand::Undelete(kept.removed_at, Some(name.clone()));
     let index = call.submit(CommandBody::compute(ComputeCommand::Customer(kept.name, undelete))).await?;
     let is_done = |views: &ReadModels| {
-        views.compute.kept_customers().all(|own| own.removed_at != kept.removed_at)
+        views.compute.kept_customers().all(|customer| customer.removed_at != kept.removed_at)
             && kept.servers.keys().filter_map(|id| views.compute.server(*id)).all(|server| is_settled(views, server))
     };
     waiting::until(&app, within, is_done).await;

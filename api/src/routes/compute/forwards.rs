@@ -59,7 +59,7 @@ async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn parse_protocol(typed: &str) -> Result<Protocol, ApiError> {
-    let found = [Protocol::Udp, Protocol::Tcp].into_iter().find(|own| own.name().eq_ignore_ascii_case(typed));
+    let found = [Protocol::Udp, Protocol::Tcp].into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(typed));
     found.ok_or_else(|| {
         ApiError::invalid_field("protocol", format!("{} is neither udp nor tcp", quoted(typed)))
     })

@@ -226,8 +226,8 @@ fn first_source(
 /// A name that no host knows is the caller's mistake, and no fault of a host.
 fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
     let surveys = views.hosts.rows().filter_map(|row| views.compute.capabilities_of(row.host).ok());
-    let mut known = surveys.flat_map(|capabilities| &capabilities.templates).map(|own| own.name.as_str()).peekable();
-    if known.peek().is_none() || known.any(|own| own == name) {
+    let mut known = surveys.flat_map(|capabilities| &capabilities.templates).map(|template| template.name.as_str()).peekable();
+    if known.peek().is_none() || known.any(|known| known == name) {
         return Ok(());
     }
     let advice = format!("{} is no template; GET /templates lists them", projections::decide::quoted(name));

@@ -105,11 +105,11 @@ impl TypedSafety {
 /// The members of a change that say which numbers a server may call.
 pub(super) fn parse_trunks(form: &dto::PatchServer) -> Result<Vec<ServerOption>, ApiError> {
     let choice =
-        |typed: &dto::Trunks| parse_choice("trunks", typed.as_str(), &["on", "home", "off"], |own| own);
+        |typed: &dto::Trunks| parse_choice("trunks", typed.as_str(), &["on", "home", "off"], |candidate| candidate);
     let trunks = form.trunks.as_ref().map(choice).transpose()?;
     let home = form.home_country.as_deref().map(|typed| parse_home("home_country", typed)).transpose()?;
     let options = [
-        trunks.map(|own| ServerOption::Trunks(if own == "off" { Trunks::Off } else { Trunks::On })),
+        trunks.map(|trunk| ServerOption::Trunks(if trunk == "off" { Trunks::Off } else { Trunks::On })),
         (trunks == Some("home")).then_some(ServerOption::HomeOnly(true)),
         home.map(HomeCountry).map(ServerOption::HomeCountry),
         form.always_call.as_deref().map(parse_always_called).transpose()?.map(ServerOption::AlwaysCall),
@@ -129,7 +129,7 @@ pub(super) fn parse_home(field: &str, typed: &str) -> Result<Option<Country>, Ap
 
 /// A mistyped home would stop the calls at the real one.
 fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
-    Country::read(&typed.trim().to_ascii_uppercase()).filter(|own| numbering::has_plan(*own)).ok_or_else(
+    Country::read(&typed.trim().to_ascii_uppercase()).filter(|country| numbering::has_plan(*country)).ok_or_else(
         || {
             ApiError::invalid_field(
                 field,

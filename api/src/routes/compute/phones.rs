@@ -151,9 +151,9 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let mut failing =
         Vec::from_iter(lists.iter().flatten().flat_map(|list| list.failing.clone()).filter(|_| skip == 0));
     let rank =
-        |own: &FailingAccount| (own.stranger, own.system.clone(), own.account.clone(), own.address.clone());
+        |account: &FailingAccount| (account.stranger, account.system.clone(), account.account.clone(), account.address.clone());
     failing.sort_by_cached_key(rank);
-    failing.dedup_by_key(|own| rank(own));
+    failing.dedup_by_key(|account| rank(account));
     failing.truncate(MAX_PHONES_OF_A_HOST);
     let mut items = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.items));
     // Several hosts may see the traffic of one named system, and a phone may have a lapsed contact too.
@@ -179,7 +179,7 @@ fn queries(
 ) -> BTreeMap<HostId, PhoneQuery> {
     let is_wanted = |server: &&Server| {
         rights.reaches(&server.profile.customer)
-            && system.is_none_or(|system| server.profile.addresses().any(|own| system.contains(&own.address)))
+            && system.is_none_or(|system| server.profile.addresses().any(|address| system.contains(&address.address)))
     };
     let mut queries = BTreeMap::new();
     for server in views.compute.servers().filter(is_wanted) {

@@ -59,7 +59,7 @@ const SORTS: [(&str, Sort); 12] = [
     }),
     ("host", |shown, rows, order| sort_rows(rows, order, |row| shown.host_name(row.server.place.host))),
     ("address", |_, rows, order| {
-        sort_rows(rows, order, |row| row.server.profile.addresses().next().map(|own| own.address))
+        sort_rows(rows, order, |row| row.server.profile.addresses().next().map(|address| address.address))
     }),
     ("phones", |_, rows, order| sort_rows(rows, order, ServerRow::phones)),
     ("calls", |_, rows, order| sort_rows(rows, order, |row| row.service.and_then(|service| service.calls))),
@@ -143,7 +143,7 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> boo
             .is_some_and(|pbx| search.finds(pbx))
         || shown.finds_customer(search, &profile.customer)
         || search.finds(&shown.host_name(place.host))
-        || profile.addresses().any(|own| search.finds(&own.network) || search.finds(&own.address.to_string()))
+        || profile.addresses().any(|address| search.finds(&address.network) || search.finds(&address.address.to_string()))
         || profile.nics.iter().any(|nic| search.finds(&nic.mac.to_string()))
 }
 

@@ -35,7 +35,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         let is_inherited = |point: &&RecoveryPoint| {
             point.server != server
                 && point.purpose == SnapshotPurpose::Diverged
-                && own.is_some_and(|own| views.compute.belongs_to(point, own))
+                && own.is_some_and(|other_server| views.compute.belongs_to(point, other_server))
         };
         let points = views
             .compute

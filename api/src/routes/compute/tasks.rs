@@ -65,7 +65,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         let viewer = Viewer { rights: &rights, views };
         let is_found = |task: &Task| match &task.subject {
-            Some(own) => search.finds(&own.name) || shown.finds_customer(&search, &own.customer),
+            Some(subject) => search.finds(&subject.name) || shown.finds_customer(&search, &subject.customer),
             None => search.finds(task.image_name().unwrap_or(&task.at.pool)),
         };
         let has_state = |task: &Task| {

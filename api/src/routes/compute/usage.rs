@@ -77,7 +77,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             let name = &subject.customer;
             let ids = [book.customer_of(subject), book.customer_named(name)]
                 .map(|found| found.map(|customer| customer.id));
-            let is_last = matches!(ids, [own, last] if own == last);
+            let is_last = matches!(ids, [other_context, last] if other_context == last);
             match &customer {
                 None if rights.reaches_all() => true,
                 asked => is_last && rights.reaches(name) && asked.as_ref().is_none_or(|asked| asked == name),

@@ -172,7 +172,7 @@ impl File {
     /// Why a person must confirm a range.
     fn doubt(&self, range: AddressRange) -> Option<String> {
         let meets =
-            |network: &IpNet| self.private.iter().any(|own| own.contains(network) || network.contains(own));
+            |network: &IpNet| self.private.iter().any(|other_network| other_network.contains(network) || network.contains(other_network));
         if let Some(network) = range.networks().find(meets) {
             return Some(format!("{} is private, and your own systems may be in it", address_text(network)));
         }

@@ -219,7 +219,7 @@ async fn admit(
         return log(&Ended::WrongDirection { host }, Some(host));
     }
     let datagram_keys = DatagramKeys::of(stream.get_ref().1, (shared.identity.host, host));
-    let is_detour = stream.get_ref().0.local_addr().is_ok_and(|own| shared.services.paths.is_own(own.ip()));
+    let is_detour = stream.get_ref().0.local_addr().is_ok_and(|address| shared.services.paths.is_own(address.ip()));
     let remote = Remote { run: hello.instance.run, address: source, is_detour };
     run(shared, (stream, datagram_keys), remote, hello).await;
 }

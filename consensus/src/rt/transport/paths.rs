@@ -121,7 +121,7 @@ impl Paths {
 
     /// Whether this is one of this host's further addresses.
     pub(super) fn is_own(&self, address: IpAddr) -> bool {
-        self.own.borrow().iter().any(|own| own.ip() == address.to_canonical())
+        self.own.borrow().iter().any(|other_address| other_address.ip() == address.to_canonical())
     }
 
     /// The further addresses that can only lead to `host`, in the families that this host has.
@@ -133,7 +133,7 @@ impl Paths {
             let others = further.iter().filter(|(other, _)| **other != host).flat_map(|(_, all)| all);
             let mut taken = others.chain(&own).chain(peers.values().map(|peer| &peer.address));
             (is_routable(address.ip()) || address.ip().is_loopback() && configured.is_loopback())
-                && own.iter().any(|own| own.is_ipv4() == address.is_ipv4())
+                && own.iter().any(|other_address| other_address.is_ipv4() == address.is_ipv4())
                 && !taken.any(|other| other.ip() == address.ip())
         };
         further.get(&host).into_iter().flatten().copied().filter(is_usable).collect()

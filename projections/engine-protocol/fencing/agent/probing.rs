@@ -55,7 +55,7 @@ impl Gateway {
     }
 
     pub(super) fn has_mac(&self, mac: Mac) -> bool {
-        self.answer.is_some_and(|(_, own)| own == mac)
+        self.answer.is_some_and(|(_, other_mac)| other_mac == mac)
     }
 
     /// Whether it has missed a question, and too few to be called silent.

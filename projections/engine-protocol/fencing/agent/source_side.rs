@@ -64,22 +64,22 @@ impl SourceSide {
         let was_paused = std::mem::replace(&mut self.last_tick, now) + 2 * ASK_INTERVAL < now;
         let before = std::mem::take(&mut self.servers);
         let mut has_opened = false;
-        for own in held {
-            let mut server = before.get(&own.server).copied().unwrap_or_default();
-            let gateway = gateway_of(&own.network);
-            let is_open = own.gate.is_open(now);
-            let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= own.gate.epoch;
-            let quiet_since = gateway.steady_since.filter(|_| may_open).map(|at| at.max(own.gate.claimed_at));
+        for rules in held {
+            let mut server = before.get(&rules.server).copied().unwrap_or_default();
+            let gateway = gateway_of(&rules.network);
+            let is_open = rules.gate.is_open(now);
+            let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= rules.gate.epoch;
+            let quiet_since = gateway.steady_since.filter(|_| may_open).map(|at| at.max(rules.gate.claimed_at));
             server.listening = quiet_since.map(|quiet_since| {
                 let unbroken = server.listening.filter(|known| !was_paused && quiet_since <= known.since);
                 unbroken.unwrap_or(Listening { since: now, questions: 0 })
             });
             server.promised_since.take_if(|_| is_open);
             if server.has_listened(now) && gateway.is_fresh(now) {
-                acts.push(AgentAction::Renew(own.server, now));
+                acts.push(AgentAction::Renew(rules.server, now));
                 has_opened = true;
             }
-            self.servers.insert(own.server, server);
+            self.servers.insert(rules.server, server);
         }
         // The budget lets many servers open only one after the other. Those that wait are still here.
         for server in self.servers.values_mut().filter(|server| has_opened && server.listening.is_some()) {
@@ -89,14 +89,14 @@ impl SourceSide {
 
     /// The next question for the address of a server that is about to open.
     pub(super) fn ask(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
-        let rank = |own: &LocalServer| {
-            let server = self.servers.get(&own.server)?;
+        let rank = |rules: &LocalServer| {
+            let server = self.servers.get(&rules.server)?;
             let questions = server.listening?.questions;
-            let is_claimed = now < own.gate.claimed_at + ASK_INTERVAL;
+            let is_claimed = now < rules.gate.claimed_at + ASK_INTERVAL;
             let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
-        let (_, own) = held.iter().filter_map(|own| Some((rank(own)?, own))).min_by_key(|(rank, _)| *rank)?;
+        let (_, own) = held.iter().filter_map(|rules| Some((rank(rules)?, rules))).min_by_key(|(rank, _)| *rank)?;
         let server = self.servers.get_mut(&own.server)?;
         server.listening.as_mut()?.questions += 1;
         server.asked_at = Some(now);
@@ -146,6 +146,6 @@ impl Server {
         self.has_waited_for_answer(now)
             && self
                 .listening
-                .is_some_and(|own| own.since + LISTENING_LASTS <= now && QUESTIONS <= own.questions)
+                .is_some_and(|listening| listening.since + LISTENING_LASTS <= now && QUESTIONS <= listening.questions)
     }
 }

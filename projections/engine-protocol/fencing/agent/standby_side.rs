@@ -132,7 +132,7 @@ impl Server {
             WatchMode::Replace => Some(NoticeKind::Replaced),
         };
         let unbroken = self.claims.filter(|(_, last)| now <= *last + LONGEST_PAUSE);
-        self.claims = (self.is_reached && notice.is_some()).then(|| (unbroken.map_or(now, |own| own.0), now));
+        self.claims = (self.is_reached && notice.is_some()).then(|| (unbroken.map_or(now, |unbroken| unbroken.0), now));
         notice
     }
 

@@ -48,7 +48,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn revoke_tokens(&self, ApiTokensRevoked { user, tokens }: ApiTokensRevoked) -> Decided {
-        let is_itself = self.rights.token.is_some_and(|own| tokens == [own]);
+        let is_itself = self.rights.token.is_some_and(|api_token| tokens == [api_token]);
         let user =
             if is_itself { self.user(user.id) } else { self.own_or_managed(user.id, Privilege::TokenAdmin) }?;
         if let Some(unknown) = tokens.iter().find(|id| !user.tokens.contains(id)) {

@@ -78,9 +78,9 @@ impl Accounts {
         let limits =
             [&user.profile.customers].into_iter().chain(token.map(|token| &token.restrictions.customers));
         let limits = limits.filter(|names| !names.is_empty()).map(|names| BTreeSet::from_iter(names.clone()));
-        let mut customers = limits.reduce(|own, narrowed| &own & &narrowed);
+        let mut customers = limits.reduce(|limit, narrowed| &limit & &narrowed);
         if !rate_limited_customers(&user.profile.customers).is_empty() {
-            customers.iter_mut().for_each(|own| own.retain(|name| self.suspension(name).is_none()));
+            customers.iter_mut().for_each(|customer| customer.retain(|name| self.suspension(name).is_none()));
         }
         Rights {
             user: Some(user.id),
@@ -127,11 +127,11 @@ impl Rights {
 
     /// The partitions whose rations the caller uses; none for the provider.
     pub fn rate_limited_customers(&self) -> Vec<String> {
-        match self.customers.as_ref().filter(|own| !own.contains(SYSTEM)) {
+        match self.customers.as_ref().filter(|customer| !customer.contains(SYSTEM)) {
             None => Vec::new(),
             // Tokens whose owners have lost their partitions share one ration.
-            Some(own) if own.is_empty() => vec![String::new()],
-            Some(own) => own.iter().cloned().collect(),
+            Some(items) if items.is_empty() => vec![String::new()],
+            Some(items) => items.iter().cloned().collect(),
         }
     }
 
@@ -143,7 +143,7 @@ impl Rights {
 
     /// Whether the caller reaches a partition.
     pub fn reaches(&self, customer: &str) -> bool {
-        self.customers.as_ref().is_none_or(|own| own.contains(customer))
+        self.customers.as_ref().is_none_or(|items| items.contains(customer))
     }
 
     /// Whether the caller reaches all of these partitions; an empty list means all that there are.

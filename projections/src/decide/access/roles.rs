@@ -55,7 +55,7 @@ pub fn is_built_in(name: &str) -> bool {
 /// A role's privileges that this version knows.
 pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
     let named = || role.privileges.iter().filter_map(|name| Privilege::from_name(name));
-    let has = |wanted: &Privilege| named().any(|own| own == *wanted);
+    let has = |wanted: &Privilege| named().any(|privilege| privilege == *wanted);
     // Roles from before `calls.read` must go on managing operators, and can so make one who reads.
     let manages_operators = [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
     named().chain((manages_operators && !has(&CallsRead)).then_some(CallsRead))

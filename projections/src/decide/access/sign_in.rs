@@ -28,7 +28,7 @@ pub const fn totp_step(now: Timestamp) -> u64 {
 impl Rules<'_> {
     pub(super) fn sign_in(&self, signed: UserSignedIn) -> Decided {
         self.require_host_caller()?;
-        let has_password = |user: &User| user.password.as_ref().is_some_and(|own| own.key == signed.password);
+        let has_password = |user: &User| user.password.as_ref().is_some_and(|sealed| sealed.key == signed.password);
         let user = self.accounts.user(signed.user.id).filter(|user| user.is_active() && has_password(user));
         let user = user.ok_or(Refused::WrongPassword)?;
         self.accounts.require_unsuspended(user)?;
@@ -57,7 +57,7 @@ impl Rules<'_> {
                 user
             }
         };
-        let ended = self.end_sessions(user, self.by.credential.map(|own| own.id));
+        let ended = self.end_sessions(user, self.by.credential.map(|credential| credential.id));
         Ok([PasswordSet { user: user.person(), ..set }.into()].into_iter().chain(ended).collect())
     }
 
@@ -67,7 +67,7 @@ impl Rules<'_> {
         if user.totp.is_some() {
             return Err(Refused::Exists("second factor of", user.profile.email.clone()));
         }
-        let ended = self.end_sessions(user, self.by.credential.map(|own| own.id));
+        let ended = self.end_sessions(user, self.by.credential.map(|credential| credential.id));
         Ok([TotpEnrolled { user: user.person(), ..enrolled }.into()].into_iter().chain(ended).collect())
     }
 

@@ -45,7 +45,7 @@ pub fn short_name(typed: &str) -> String {
     for letter in
         typed.to_lowercase().nfkd().filter(|letter| !is_combining_mark(*letter) && !"'’.".contains(*letter))
     {
-        match SPELLINGS.iter().find(|(own, _)| *own == letter) {
+        match SPELLINGS.iter().find(|(candidate, _)| *candidate == letter) {
             Some((_, latin)) => spelt.push_str(latin),
             None => spelt.push(if letter.is_ascii_alphanumeric() { letter } else { ' ' }),
         }

@@ -27,7 +27,7 @@ pub(in crate::decide) fn report(
             && (hosts.owner(*address).is_none() || special(*address).is_some())
             && compute.holder_of_address(*address).is_none()
     };
-    let wanted = addresses.into_iter().map(canonical).filter(|own| had.contains(own) || is_free(own));
+    let wanted = addresses.into_iter().map(canonical).filter(|address| had.contains(address) || is_free(address));
     let mut addresses = BTreeSet::from_iter(wanted.take(MAX_ADDRESSES_OF_HOST));
     let mut new = Vec::from_iter(addresses.difference(&had).copied().filter(IpAddr::is_ipv4));
     let mut changed = Vec::new();

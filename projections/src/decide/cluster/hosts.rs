@@ -359,7 +359,7 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
 fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
     let is_it = |(_, host): &(HostId, &Host)| {
         let is_own =
-            |address: &IpAddr| special(*address).is_none() || host.peer.is_none_or(|own| own == peer);
+            |address: &IpAddr| special(*address).is_none() || host.peer.is_none_or(|address| address == peer);
         host.name == *name
             && matches!(host.state, HostState::Inactive { .. })
             && host.addresses.intersection(proven).any(is_own)
@@ -369,8 +369,8 @@ fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: Sock
 
 /// The former id goes for ever: its vote and its keys count no more.
 fn replace(model: &Model, former: HostId, (host, role): (HostId, HostRole)) -> Result<Vec<Event>, Rejection> {
-    let other_role = model.hosts.role(former).filter(|own| *own != role);
-    let obstacle = other_role.map(|own| format!("it was {}; join as that, or remove it first", own.name()));
+    let other_role = model.hosts.role(former).filter(|host_role| *host_role != role);
+    let obstacle = other_role.map(|host_role| format!("it was {}; join as that, or remove it first", host_role.name()));
     if let Some(why) = obstacle.or_else(|| model.compute.why_cannot_replace(former)) {
         let detail = format!("this machine cannot take the place of host {former}, since {why}");
         return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());

@@ -39,7 +39,7 @@ impl States {
     /// The hash in this form that at least so many hosts have announced, and more than any other.
     pub fn agreed(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
         let mut votes = BTreeMap::<_, usize>::new();
-        for (_, hash) in self.0.get(&chapter)?.values().filter(|(own, _)| *own == form) {
+        for (_, hash) in self.0.get(&chapter)?.values().filter(|(candidate, _)| *candidate == form) {
             *votes.entry(*hash).or_default() += 1;
         }
         let most = votes.values().copied().max().filter(|most| at_least <= *most)?;

@@ -444,7 +444,7 @@ impl Compute {
 
     /// Each address of a server, with that server.
     pub fn servers_with_address(&self) -> impl Iterator<Item = (IpAddr, &Server)> {
-        self.servers().flat_map(|server| server.profile.addresses().map(move |own| (own.address, server)))
+        self.servers().flat_map(|server| server.profile.addresses().map(move |address| (address.address, server)))
     }
 
     /// Finds a virtual server by its id.
@@ -468,7 +468,7 @@ impl Compute {
         self.servers().filter(|server| Some(server.id) != own).find(|server| {
             server.profile.nics.iter().any(|nic| nic.mac == mac)
                 || server.condition.0 == Condition::Running(Some(mac))
-                || self.further_addresses(server).any(|own| own == AllowedAddress::Mac(mac))
+                || self.further_addresses(server).any(|address| address == AllowedAddress::Mac(mac))
         })
     }
 
@@ -629,7 +629,7 @@ impl Compute {
             (
                 "backups",
                 self.points()
-                    .any(|own| own.profile.customer == customer && !self.is_kept_for_undelete(own)),
+                    .any(|point| point.profile.customer == customer && !self.is_kept_for_undelete(point)),
             ),
             (
                 "sites",

@@ -177,7 +177,7 @@ impl Model {
         let is_held_back =
             outage.cause != OutageCause::HostDown && self.mail.alerts.is_rate_limited(customer, now);
         (is_told && !is_held_back)
-            .then(|| self.mail.mails_for_customers(&self.accounts, |own| own == customer).pop())?
+            .then(|| self.mail.mails_for_customers(&self.accounts, |mail| mail == customer).pop())?
     }
 
     /// Mails to those of the provider who get alerts, if there are any.

@@ -94,8 +94,8 @@ impl Alerts {
     /// being told is over, or its advice is another.
     pub fn is_unrecorded(&self, alert: &Alert, now: Timestamp) -> bool {
         // The name of a disk that has gone missing may be another disk's after the next boot.
-        let lacks_disk = |own: &Alert| {
-            AlertKind::of(own) == Some(AlertKind::PoolDiskFailing) && own.text.ends_with(MISSING_DISK)
+        let lacks_disk = |other_alert: &Alert| {
+            AlertKind::of(other_alert) == Some(AlertKind::PoolDiskFailing) && other_alert.text.ends_with(MISSING_DISK)
         };
         self.get(&alert.id).is_none_or(|open| {
             (open.is_unnotified && !self.is_held_back(&open.alert, now))
@@ -119,7 +119,7 @@ impl Alerts {
         // nothing.
         AlertKind::of(alert) == Some(AlertKind::TollFraud)
             || self.silenced_until(&alert.id, now).is_some()
-            || customer_of(alert).is_some_and(|own| self.is_rate_limited(own, now))
+            || customer_of(alert).is_some_and(|candidate| self.is_rate_limited(candidate, now))
     }
 
     pub(super) fn count_mail<'a>(&mut self, customers: impl Iterator<Item = &'a str>, at: Timestamp) {

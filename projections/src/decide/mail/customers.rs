@@ -45,24 +45,24 @@ pub(super) struct Subscriptions(BTreeMap<String, Subscription>);
 impl Subscriptions {
     /// The attackers that partitions were last mailed about.
     pub(super) fn attacks_mut(&mut self) -> impl Iterator<Item = &mut (Timestamp, IpAddr)> {
-        self.0.values_mut().flat_map(|own| &mut own.attacks)
+        self.0.values_mut().flat_map(|subscription| &mut subscription.attacks)
     }
 
     /// The number of users of a partition, other than this one, who get mails.
     pub(super) fn others(&self, customer: &str, user: UserId) -> usize {
-        self.0.get(customer).map_or(0, |own| own.users.iter().filter(|id| **id != user).count())
+        self.0.get(customer).map_or(0, |subscription| subscription.users.iter().filter(|id| **id != user).count())
     }
 
     pub(super) fn record(&mut self, topic: &Topic, at: Timestamp) {
         if let Topic::CustomerAttack { customer, group } = topic
-            && let Some(own) = self.0.get_mut(customer)
+            && let Some(subscription) = self.0.get_mut(customer)
         {
-            own.attacks.push_back((at, *group));
-            own.attacks.drain(..own.attacks.len().saturating_sub(MAX_A_DAY));
+            subscription.attacks.push_back((at, *group));
+            subscription.attacks.drain(..subscription.attacks.len().saturating_sub(MAX_A_DAY));
         } else if let Topic::CustomerSummary { customer, day } = topic
-            && let Some(own) = self.0.get_mut(customer)
+            && let Some(subscription) = self.0.get_mut(customer)
         {
-            own.last_summary = *day;
+            subscription.last_summary = *day;
         }
     }
 
@@ -74,7 +74,7 @@ impl Subscriptions {
 impl Mail {
     /// Follows a user's choice and partitions. The first summary of a partition is the next one.
     pub(super) fn subscribe(&mut self, user: UserId, customers: &[String], at: Timestamp) {
-        self.subscriptions.0.values_mut().for_each(|own| _ = own.users.remove(&user));
+        self.subscriptions.0.values_mut().for_each(|subscription| _ = subscription.users.remove(&user));
         let wants_any = self.choices.get(&user).is_some_and(|choice| *choice != MailChoice::default());
         let Day(last_summary) = self.last_summary_due(at);
         for customer in rate_limited_customers(customers).iter().filter(|_| wants_any) {

@@ -185,7 +185,7 @@ impl Mail {
             let is_crash = ended.outage.cause == log_format::event::OutageCause::Crash;
             let customer = Some(ended.outage.subject.customer.as_str());
             self.alerts
-                .count_mail(customer.filter(|own| is_crash && *own != crate::decide::SYSTEM).into_iter(), at);
+                .count_mail(customer.filter(|customer| is_crash && *customer != crate::decide::SYSTEM).into_iter(), at);
         } else if let Event::Chapter(_) = event {
             self.outbox.forget_old_failures(at); // A chapter is cut every day.
         } else if let Event::Account(event) = event

@@ -115,14 +115,14 @@ impl Compute {
             return None;
         }
         let owner = self.servers().find(|server| server.profile.has_address(address));
-        owner.or_else(|| self.servers().find(|server| floating_addresses(server).any(|own| own == address)))
+        owner.or_else(|| self.servers().find(|server| floating_addresses(server).any(|other_address| other_address == address)))
     }
 
     /// The addresses for which [`Self::sender_of`] returns this server, the primary one first.
     pub fn sending_addresses<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = IpAddr> {
         let is_its =
             move |address: &IpAddr| self.sender_of(*address).is_some_and(|sender| sender.id == server.id);
-        server.profile.addresses().map(|own| own.address).chain(floating_addresses(server).filter(is_its))
+        server.profile.addresses().map(|address| address.address).chain(floating_addresses(server).filter(is_its))
     }
 
     /// Whether a server has attacked an address that is no server's.

@@ -27,7 +27,7 @@ pub(super) fn end_for_attack(
 ) -> Option<Event> {
     let mut earlier = model.compute.unblocks_of(source).filter(|(_, unblock)| unblock.since < observed_at);
     let customer = match victim {
-        Some(victim) => Some(earlier.find(|(own, _)| model.owners().of(victim) == Some(*own))?.0.to_owned()),
+        Some(victim) => Some(earlier.find(|(other_earlier, _)| model.owners().of(victim) == Some(*other_earlier))?.0.to_owned()),
         None => earlier.next().map(|_| None)?,
     };
     Some(UnblockEnded { source, customer }.into())

@@ -90,6 +90,6 @@ impl Promises {
         let server = compute.server(task.server()?).filter(|_| has_outwaited)?;
         let wait = compute.wait_after_renewal(server);
         let inherited = self.started + wait;
-        (!wait.is_zero()).then(|| self.until.get(&server.id).map_or(inherited, |own| inherited.max(*own)))
+        (!wait.is_zero()).then(|| self.until.get(&server.id).map_or(inherited, |duration| inherited.max(*duration)))
     }
 }

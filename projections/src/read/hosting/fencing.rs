@@ -36,7 +36,7 @@ impl Hosting<'_> {
         let Some(gap) = compute.fence_gap(server) else {
             return reason("changing", "the change to the gateway is not complete yet".to_owned(), None);
         };
-        let network = server.profile.addresses().next().map_or("", |own| &own.network);
+        let network = server.profile.addresses().next().map_or("", |address| &address.network);
         let (host, show) = (self.host_name(server.place.host), Some(format!("palisade network show {network}")));
         let (detail, command) = match gap {
             FenceGap::Chosen => (

@@ -32,7 +32,7 @@ impl Cluster {
 
     fn nics(&self, name: &str) -> String {
         let nic = |nic: &Nic| {
-            let addresses = nic.addresses.iter().map(|own| format!(" {}", own.address));
+            let addresses = nic.addresses.iter().map(|address| format!(" {}", address.address));
             nic.name() + &addresses.collect::<String>()
         };
         self.server(name).profile.nics.iter().map(nic).collect::<Vec<_>>().join(", ")

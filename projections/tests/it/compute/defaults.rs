@@ -41,7 +41,7 @@ impl Cluster {
     }
 
     pub(super) fn finish_routines(&mut self, result: RoutineResult) {
-        let open = Vec::from_iter(self.state().routines().map(|(id, own)| (own.from.host, id, own.run)));
+        let open = Vec::from_iter(self.state().routines().map(|(id, routine)| (routine.from.host, id, routine.run)));
         open.into_iter()
             .for_each(|(host, id, run)| drop(self.report(host, Report::Routines(vec![(id, run, result)]))));
     }

@@ -299,8 +299,8 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
         let ran = Report::Fencing(projections::decide::FencingReport::RanAlone { server, pool, holder });
         assert_ne!(cluster.report(TWO, ran.clone()), []);
         let left =
-            cluster.state().leftovers().filter(|(own, _)| !matches!(own.remains, LeftoverKind::Snapshot(_)));
-        let left = Vec::from_iter(left.map(|(own, _)| (own.place.host, own.remains.kept_as().is_some())));
+            cluster.state().leftovers().filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
+        let left = Vec::from_iter(left.map(|(leftover, _)| (leftover.place.host, leftover.remains.kept_as().is_some())));
         assert_eq!((cluster.server("pbx").place.host, left), (winner, vec![(loser, true)]));
         assert_eq!(cluster.report(TWO, ran), []);
     }

@@ -58,7 +58,7 @@ fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
     cluster.world.pass(600);
     let (records, now) = (cluster.outages(), cluster.world.now);
-    let causes = Vec::from_iter(records.iter().map(|own| (own.outage.cause, own.outage.lost_since)));
+    let causes = Vec::from_iter(records.iter().map(|record| (record.outage.cause, record.outage.lost_since)));
     assert_eq!(causes, [(OutageCause::Stopped, None), (OutageCause::Move, None)]);
     let down = cluster.state().downtime(cluster.state().usage().month_at(now), (SYSTEM, cluster.pbx), now);
     assert_eq!((down.planned, down.stopped), (records[1].length(now), records[0].length(now)));
@@ -83,7 +83,7 @@ fn a_takeover_leads_back_to_the_loss_of_its_host() {
     cluster.fail_over();
     let last = |kind: Kind| {
         let mut log = cluster.world.log.iter().rev();
-        log.find(|(_, entry)| entry.events.iter().any(|own| own.event.kind() == kind)).unwrap().0
+        log.find(|(_, entry)| entry.events.iter().any(|recorded| recorded.event.kind() == kind)).unwrap().0
     };
     let causes = &cluster.world.views.causes;
     assert_eq!(causes.of(last(Kind::TaskEnded)), Some(last(Kind::TaskStarted)));

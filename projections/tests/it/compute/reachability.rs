@@ -171,7 +171,7 @@ fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_witho
 #[test]
 fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_address() {
     let mut cluster = Cluster::new();
-    let why = |cluster: &Cluster| Vec::from_iter(cluster.state().dependents_of(ONE).iter().map(|own| own.2));
+    let why = |cluster: &Cluster| Vec::from_iter(cluster.state().dependents_of(ONE).iter().map(|entry| entry.2));
     let move_to = |cluster: &mut Cluster, at| {
         cluster.grant(ComputeCommand::Routing(RoutingCommand::MoveForwards(cluster.pbx, at)))
     };

@@ -135,7 +135,7 @@ fn an_old_volume_on_the_target_is_left_behind_and_fails_no_takeover() {
     cluster.work_until(None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
     assert!(
-        cluster.state().points().any(|own| own.place.host == TWO && own.purpose == SnapshotPurpose::Diverged)
+        cluster.state().points().any(|point| point.place.host == TWO && point.purpose == SnapshotPurpose::Diverged)
     );
 }
 

@@ -35,7 +35,7 @@ fn a_clone_has_neither_the_trunks_nor_the_allowed_addresses_of_its_original() {
     cluster.complete(clone_of(cluster.pbx, "trial"));
     let trial = &cluster.server("trial").profile;
     assert_eq!((trial.trunks(), trial.allowed_addresses()), (Trunks::Off, &[][..]));
-    assert!(trial.addresses().all(|own| !floating.contains(&own.address)));
+    assert!(trial.addresses().all(|address| !floating.contains(&address.address)));
 
     let ComputeCommand::Clone(new) = clone_of(cluster.pbx, "twin") else { unreachable!() };
     cluster.complete(ComputeCommand::Clone(NewClone { with_trunks: true, ..new }));

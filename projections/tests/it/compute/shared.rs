@@ -58,7 +58,7 @@ impl Cluster {
     fn expect_image_on(&self, host: HostId) {
         assert_eq!(self.server("pbx").place, shared(host));
         assert_eq!(self.state().labelled(self.pbx, "before").unwrap().place, shared(host));
-        let left = Vec::from_iter(self.state().leftovers().map(|(own, _)| (own.place.host, own.remains)));
+        let left = Vec::from_iter(self.state().leftovers().map(|(leftover, _)| (leftover.place.host, leftover.remains)));
         assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.task().epoch))]);
     }
 }
@@ -171,8 +171,8 @@ fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.fail_over();
     assert!(only_drops(&cluster));
-    let is_second = |own: &&Leftover| matches!(own.remains, LeftoverKind::SecondVolume(_));
-    let leftover = cluster.state().leftovers().map(|(own, _)| own).find(is_second).unwrap().clone();
+    let is_second = |leftover: &&Leftover| matches!(leftover.remains, LeftoverKind::SecondVolume(_));
+    let leftover = cluster.state().leftovers().map(|(other_leftover, _)| other_leftover).find(is_second).unwrap().clone();
     cluster.report(ONE, Report::Cleared { leftover, is_kept: true });
     assert!(!only_drops(&cluster));
 }

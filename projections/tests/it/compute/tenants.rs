@@ -245,6 +245,6 @@ fn a_later_customer_of_the_same_name_pays_for_no_server_of_the_former() {
     cluster.add_customer("acme");
     cluster.create(new_in("acme", "a"));
     let payer =
-        |subject: &Subject| cluster.state().usage().customer_of(subject).map(|own| (own.id, own.is_removed));
+        |subject: &Subject| cluster.state().usage().customer_of(subject).map(|customer| (customer.id, customer.is_removed));
     assert_eq!([payer(&former), payer(&cluster.server("a").subject())], [Some((1, true)), Some((2, false))]);
 }

@@ -81,7 +81,7 @@ fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
     cluster.grant(ComputeCommand::Batch(BatchCommand::Cancel(cluster.batch().order.batch)));
     cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before-update-9".to_owned()));
     let kept = |cluster: &Cluster| {
-        [1, 9].map(|own| cluster.state().labelled(cluster.pbx, &format!("before-update-{own}")).is_some())
+        [1, 9].map(|candidate| cluster.state().labelled(cluster.pbx, &format!("before-update-{candidate}")).is_some())
     };
     cluster.world.pass(7 * 86_400 - 60);
     cluster.start_due();

@@ -45,8 +45,8 @@ impl Lan {
                     AgentAction::Renew(server, at) => {
                         self.held
                             .iter_mut()
-                            .filter(|own| own.server == *server)
-                            .for_each(|own| own.gate.renewed_at = *at);
+                            .filter(|rules| rules.server == *server)
+                            .for_each(|rules| rules.gate.renewed_at = *at);
                     }
                     AgentAction::AskSip(_) | AgentAction::Confirm(..) => {}
                 }
@@ -60,7 +60,7 @@ impl Lan {
     }
 
     fn answers(&self) -> Vec<Option<bool>> {
-        self.findings().watch_statuses.iter().map(|own| own.answers).collect()
+        self.findings().watch_statuses.iter().map(|message| message.answers).collect()
     }
 
     fn is_lost(&self) -> bool {
@@ -127,9 +127,9 @@ fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_m
         lan.pass(5, router);
         lan.agent.order(&orders, lan.now);
         lan.pass(10, router);
-        assert!(lan.findings().watch_statuses.iter().all(|own| own.answers == Some(false) && !own.is_fenced));
+        assert!(lan.findings().watch_statuses.iter().all(|message| message.answers == Some(false) && !message.is_fenced));
         lan.pass(1, router);
-        assert!(lan.findings().watch_statuses.iter().all(|own| own.is_fenced), "{servers} on {networks}");
+        assert!(lan.findings().watch_statuses.iter().all(|message| message.is_fenced), "{servers} on {networks}");
         assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
     }
 }
@@ -154,12 +154,12 @@ fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() 
     let orders = crowd(12, 12);
     let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
     let gate = LeaseGate { renewed_at: STEP, ..LeaseGate::default() };
-    let held = |own: WatchedServer| LocalServer { server: own.server, network: own.network, address: own.address, gate };
+    let held = |server: WatchedServer| LocalServer { server: server.server, network: server.network, address: server.address, gate };
     lan.held = orders.watched.into_iter().map(held).collect();
     lan.pass(25, router);
     for _ in 0..20 {
         lan.pass(1, router);
-        assert!(lan.held.iter().all(|own| own.gate.is_open(lan.now)));
+        assert!(lan.held.iter().all(|rules| rules.gate.is_open(lan.now)));
     }
     assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
 }

@@ -45,7 +45,7 @@ impl Tracker {
         let is_meant = |former: &System| arrival == Arrival::Restored || former.owner == Some(server);
         for (address, mut former) in systems.into_iter().filter(|(_, former)| is_meant(former)) {
             let room = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
-            let Some(own) = self.systems.get_mut(&address).filter(|own| own.owner == Some(server)) else {
+            let Some(own) = self.systems.get_mut(&address).filter(|system| system.owner == Some(server)) else {
                 continue;
             };
             (self.has_changed, self.imports) = (true, self.imports + 1);

@@ -115,7 +115,7 @@ impl Judged {
 impl Situation {
     fn policy(&self) -> Policy {
         let protected = self.guests.iter().map(|guest| IpNet::from(IpAddr::from(*guest))).collect();
-        let never = self.own.iter().map(|own| IpAddr::from(*own)).collect();
+        let never = self.own.iter().map(|items| IpAddr::from(*items)).collect();
         Policy { never, protected, ..Policy::default() }
     }
 

@@ -16,7 +16,7 @@ impl Engine {
         let since = self.awaits_host.as_mut().map(|since| *since.get_or_insert(now));
         if since.is_some_and(|since| since + HOST_WAIT <= now) {
             self.awaits_host = None;
-            for server in self.startable.clone().into_iter().filter(|own| own.exclusivity == Exclusivity::Sole) {
+            for server in self.startable.clone().into_iter().filter(|startable| startable.exclusivity == Exclusivity::Sole) {
                 let _said_in_its_log =
                     self.finish(ceph, &EngineRequest::Start(server.epoch_token, server.definition), now);
             }
@@ -30,9 +30,9 @@ impl Engine {
         with_copies: bool,
         now: Duration,
     ) -> Vec<ServerId> {
-        let is_wanted = |own: &Startable| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..));
-        let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.epoch_token.server != own.epoch_token.server);
-        let all = self.startable.iter().filter(|own| is_wanted(own) && is_new(own)).chain(&self.borrowed);
+        let is_wanted = |startable: &Startable| with_copies || !matches!(startable.exclusivity, Exclusivity::Standby(..));
+        let is_new = |startable: &Startable| self.borrowed.iter().all(|its| its.epoch_token.server != startable.epoch_token.server);
+        let all = self.startable.iter().filter(|startable| is_wanted(startable) && is_new(startable)).chain(&self.borrowed);
         let all = Vec::from_iter(all.cloned());
         all.into_iter().filter_map(|server| self.start_alone(ceph, server, now)).collect()
     }

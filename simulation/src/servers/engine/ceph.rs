@@ -55,7 +55,7 @@ impl Ceph {
         let claim = self.claims.entry(epoch_token.server).or_insert((host, epoch_token.epoch));
         *claim = (host, claim.1.max(epoch_token.epoch));
         let others =
-            self.clients.extract_if(.., |own| own.0 == epoch_token.server && own.1 != host && !self.has_no_fence);
+            self.clients.extract_if(.., |client| client.0 == epoch_token.server && client.1 != host && !self.has_no_fence);
         Ok(others.map(|(_, host, client)| format!("h{host}/{client:?}")).collect())
     }
 
@@ -71,13 +71,13 @@ impl Ceph {
     }
 
     pub(super) fn takes_writes(&self, server: ServerId, host: HostId) -> bool {
-        !self.stalled.contains(&host) && self.clients.iter().any(|own| (own.0, own.1) == (server, host))
+        !self.stalled.contains(&host) && self.clients.iter().any(|client| (client.0, client.1) == (server, host))
     }
 
     pub(in crate::servers) fn remove(&mut self, server: ServerId) {
         self.images.remove(&server);
         self.claims.remove(&server);
-        self.clients.retain(|own| own.0 != server);
+        self.clients.retain(|client| client.0 != server);
         self.store.forget(server);
     }
 }

@@ -61,7 +61,7 @@ impl Engine {
             SharedRequest::Attach(wanted) => self.attach(ceph, wanted.epoch_token, wanted.is_new)?,
             SharedRequest::Detach(epoch_token, _) => {
                 ceph.answer(self.host)?;
-                ceph.clients.retain(|own| (own.0, own.1) != (epoch_token.server, self.host));
+                ceph.clients.retain(|client| (client.0, client.1) != (epoch_token.server, self.host));
                 self.images.remove(&epoch_token.server);
                 self.forget_volumes(epoch_token.server);
             }
@@ -108,7 +108,7 @@ impl Engine {
         ceph.answer(self.host)?;
         let is_dead = self.is_dead(ceph, server);
         let image =
-            self.images.get_mut(&server).filter(|own| own.stage == Stage::New || ceph.images.contains_key(&server));
+            self.images.get_mut(&server).filter(|other_image| other_image.stage == Stage::New || ceph.images.contains_key(&server));
         let image = image.filter(|_| !is_dead).ok_or_else(|| problem(ProblemCode::EngineFailed))?;
         if image.mounted_in.is_none() {
             ceph.claim(self.host, EpochToken { server, epoch: image.epoch })?;
@@ -123,12 +123,12 @@ impl Engine {
     }
 
     fn is_dead(&self, ceph: &Ceph, server: ServerId) -> bool {
-        self.images.get(&server).is_some_and(|own| own.mounted_in.is_some())
+        self.images.get(&server).is_some_and(|image| image.mounted_in.is_some())
             && !ceph.clients.contains(&(server, self.host, Client::Mount))
     }
 
     fn disconnect(&mut self, server: ServerId) {
-        self.images.entry(server).and_modify(|own| own.mounted_in = None);
+        self.images.entry(server).and_modify(|image| image.mounted_in = None);
         if self.pool_of(server) == Some(SHARED) {
             self.guests.remove(&server);
             self.handed_over.remove(&server);
@@ -150,15 +150,15 @@ impl Engine {
         server: ServerId,
         has_left: bool,
     ) -> Result<(), Problem> {
-        if !self.images.get(&server).is_some_and(|own| has_left || own.stage == Stage::Left) {
+        if !self.images.get(&server).is_some_and(|image| has_left || image.stage == Stage::Left) {
             return Ok(());
         }
         ceph.answer(self.host)?;
         if ceph.images.contains_key(&server) {
             self.connect(ceph, server)?;
         }
-        if ceph.store.holdings().any(|(own, _)| own == server) {
-            self.images.entry(server).and_modify(|own| own.stage = Stage::Left);
+        if ceph.store.holdings().any(|(server_id, _)| server_id == server) {
+            self.images.entry(server).and_modify(|image| image.stage = Stage::Left);
         } else {
             self.images.remove(&server);
             ceph.remove(server);

@@ -25,7 +25,7 @@ impl Engine {
     }
 
     fn pools_of(&self, server: ServerId) -> Vec<String> {
-        let second = self.records.get(&server).and_then(|own| own.second.clone());
+        let second = self.records.get(&server).and_then(|record| record.second.clone());
         self.pool_of(server).map(str::to_owned).into_iter().chain(second).collect()
     }
 
@@ -50,18 +50,18 @@ impl Engine {
         if pool != SHARED {
             self.store(ceph, pool, server)?;
         }
-        match self.local_volume(server).filter(|own| own == pool || self.pool_of(server).is_none()) {
+        match self.local_volume(server).filter(|local_volume| local_volume == pool || self.pool_of(server).is_none()) {
             Some(_) => Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)),
             None => Ok(()),
         }
     }
 
     pub(super) fn forget_volumes(&mut self, server: ServerId) {
-        self.records.entry(server).and_modify(|own| (own.volume, own.second) = (None, None));
+        self.records.entry(server).and_modify(|record| (record.volume, record.second) = (None, None));
     }
 
     fn is_recorded(&self, epoch_token: EpochToken, pool: &str) -> bool {
-        self.records.get(&epoch_token.server).is_some_and(|own| own.volume == Some((pool.to_owned(), epoch_token.epoch)))
+        self.records.get(&epoch_token.server).is_some_and(|record| record.volume == Some((pool.to_owned(), epoch_token.epoch)))
     }
 
     /// The pool and the writes of a server's volume. The one that it has last used comes first.
@@ -163,7 +163,7 @@ impl Engine {
         if found.is_some() && self.is_recorded(epoch_token, pool) {
             return Ok(());
         }
-        if self.guests.contains_key(&epoch_token.server) || found.is_some_and(|(own, _)| own != pool) {
+        if self.guests.contains_key(&epoch_token.server) || found.is_some_and(|(found, _)| found != pool) {
             return Err(problem(ProblemCode::Invalid));
         }
         let store = self.store(ceph, pool, epoch_token.server)?;
@@ -192,7 +192,7 @@ impl Engine {
     ) -> Result<(), Problem> {
         let known = self.epochs.entry(server).or_default();
         *known = (*known).max((epoch.next(), false));
-        if Some(epoch) <= self.records.get(&server).and_then(|own| own.dropped) {
+        if Some(epoch) <= self.records.get(&server).and_then(|record| record.dropped) {
             return Ok(());
         }
         if matches!(self.pools_of(server).as_slice(), [one, other] if one == pool || other == pool) {

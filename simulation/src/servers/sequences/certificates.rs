@@ -38,7 +38,7 @@ impl World {
     pub(super) fn check_certificates(&mut self, side: Side) {
         let mut seen = BTreeSet::new();
         let twice =
-            self.state(side).certificates().flat_map(|own| own.names).find(|name| !seen.insert(*name));
+            self.state(side).certificates().flat_map(|certificate| certificate.names).find(|name| !seen.insert(*name));
         if let Some(name) = twice {
             self.find(Check::AddressTwice, format!("two servers have a certificate for {name}"));
         }

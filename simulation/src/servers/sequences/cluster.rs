@@ -115,7 +115,7 @@ impl Cluster {
 
     /// The state that a host works with.
     pub(super) fn state_at(&self, host: HostId) -> &Compute {
-        self.machines.get(&host).and_then(|own| own.old_state.as_deref()).unwrap_or(self.state())
+        self.machines.get(&host).and_then(|machine| machine.old_state.as_deref()).unwrap_or(self.state())
     }
 
     pub(super) fn members(&self) -> Vec<HostId> {
@@ -136,7 +136,7 @@ impl Cluster {
 
     /// Whether a host follows a leader.
     pub(super) fn follows(&self, host: HostId) -> bool {
-        self.is(host, |own| own.in_majority_since.is_some())
+        self.is(host, |machine| machine.in_majority_since.is_some())
     }
 
     pub(super) fn engine(&mut self, host: HostId) -> Option<&mut Engine> {
@@ -158,10 +158,10 @@ impl Cluster {
 
     /// A new system runs on the machine of a host that is off, and the disk of its pools stays.
     pub(super) fn reinstall(&mut self, former: HostId, host: HostId) {
-        let disk = self.engine(former).map(|own| std::mem::take(&mut own.disk)).unwrap_or_default();
+        let disk = self.engine(former).map(|engine| std::mem::take(&mut engine.disk)).unwrap_or_default();
         self.set_power(former, Power::Gone);
         self.add_machine(host);
-        self.site.engines.entry(host).and_modify(|own| (own.disk, own.is_unmounted) = (disk, true));
+        self.site.engines.entry(host).and_modify(|engine| (engine.disk, engine.is_unmounted) = (disk, true));
         self.count_votes();
     }
 
@@ -188,7 +188,7 @@ impl Cluster {
     }
 
     pub(super) fn set_power(&mut self, host: HostId, power: Power) {
-        let Some(own) = self.machines.get_mut(&host).filter(|own| ![Power::Gone, power].contains(&own.power))
+        let Some(own) = self.machines.get_mut(&host).filter(|machine| ![Power::Gone, power].contains(&machine.power))
         else {
             return;
         };
@@ -206,8 +206,8 @@ impl Cluster {
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
         self.site.phones.frozen.remove(&host);
-        self.machines.entry(host).and_modify(|own| {
-            (own.is_cut, own.is_hung, own.is_crashed, own.connected_since) = (is_cut, false, false, self.now);
+        self.machines.entry(host).and_modify(|machine| {
+            (machine.is_cut, machine.is_hung, machine.is_crashed, machine.connected_since) = (is_cut, false, false, self.now);
         });
         self.count_votes();
     }
@@ -228,21 +228,21 @@ impl Cluster {
     fn count_votes(&mut self) {
         let members = self.members();
         let voters = members.iter().take(if members.len() < 3 { 1 } else { members.len() });
-        let is_connected = |own: &Machine| {
-            own.is_connected() || (members.len() == 1 && own.power == Power::On && !own.is_crashed)
+        let is_connected = |machine: &Machine| {
+            machine.is_connected() || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
         };
         let (all, here) =
             (voters.clone().count(), voters.filter(|host| self.is(**host, is_connected)).count());
         self.leader = (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
-        for (host, own) in &mut self.machines {
-            if self.leader.is_some() && is_connected(own) && members.contains(host) {
-                own.in_majority_since.get_or_insert(self.now);
+        for (host, machine) in &mut self.machines {
+            if self.leader.is_some() && is_connected(machine) && members.contains(host) {
+                machine.in_majority_since.get_or_insert(self.now);
                 self.site.lease_seconds.insert(*host, if members.len() < 3 { 0 } else { LEASE_SECONDS });
             } else {
-                own.in_majority_since = None;
-                own.old_state.get_or_insert_with(|| Rc::new(self.model.compute().clone()));
+                machine.in_majority_since = None;
+                machine.old_state.get_or_insert_with(|| Rc::new(self.model.compute().clone()));
             }
-            match self.leader.is_some() && own.is_connected() && !members.contains(host) {
+            match self.leader.is_some() && machine.is_connected() && !members.contains(host) {
                 true => self.site.outside.removed.insert(*host),
                 false => self.site.outside.removed.remove(host),
             };
@@ -261,27 +261,27 @@ impl Cluster {
                 Request::Confirm(asked_at) => {
                     self.machines
                         .entry(host)
-                        .and_modify(|own| (own.old_state, own.is_confirmed) = (None, true));
+                        .and_modify(|machine| (machine.old_state, machine.is_confirmed) = (None, true));
                     self.site.confirmed(host, asked_at);
                 }
                 Request::End(_) => {}
             }
         }
         let stall = HostFault::Pool(SHARED.to_owned());
-        let stalled = self.machines.iter().filter(|(_, own)| own.faults.contains(&stall));
+        let stalled = self.machines.iter().filter(|(_, machine)| machine.faults.contains(&stall));
         self.site.ceph.stalled = stalled.map(|(host, _)| *host).collect();
         let has_no_uplink =
-            |own: &Machine| own.faults.iter().any(|fault| matches!(fault, HostFault::Uplink(_)));
+            |machine: &Machine| machine.faults.iter().any(|fault| matches!(fault, HostFault::Uplink(_)));
         self.site.phones.without_uplink =
-            self.machines.iter().filter(|(_, own)| has_no_uplink(own)).map(|(host, _)| *host).collect();
+            self.machines.iter().filter(|(_, machine)| has_no_uplink(machine)).map(|(host, _)| *host).collect();
         self.report_faults();
         self.report_sip();
         self.run_hooks();
         self.run_housekeeping();
         let mut context = StepContext { now, states: BTreeMap::new(), cut: [].into() };
-        for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On && !own.is_crashed) {
-            context.states.insert(*host, own.old_state.as_deref().unwrap_or(self.model.compute()));
-            let others = self.machines.keys().filter(|_| own.in_majority_since.is_none());
+        for (host, machine) in self.machines.iter().filter(|(_, machine)| machine.power == Power::On && !machine.is_crashed) {
+            context.states.insert(*host, machine.old_state.as_deref().unwrap_or(self.model.compute()));
+            let others = self.machines.keys().filter(|_| machine.in_majority_since.is_none());
             context.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
         }
         self.in_flight = self.site.work_for_a_step(&context);
@@ -293,7 +293,7 @@ impl Cluster {
 
     /// The claims that each host acts on by its own state, with the servers that keep them valid.
     pub(super) fn announced(&self) -> Vec<(HostId, Claim)> {
-        let on = self.site.engines.iter().filter(|(host, _)| self.is(**host, |own| own.power == Power::On));
+        let on = self.site.engines.iter().filter(|(host, _)| self.is(**host, |machine| machine.power == Power::On));
         let all = on.flat_map(|(host, engine)| {
             claims(self.state_at(*host), *host).into_iter().filter_map(|mut claim| {
                 claim.servers.retain(|id| engine.is_plugged_in(*id, self.now));
@@ -306,7 +306,7 @@ impl Cluster {
     /// A host that is cut off from the others still reaches its provider.
     fn run_hooks(&mut self) {
         for (host, Claim { address, generation, .. }) in
-            self.announced().into_iter().filter(|(_, own)| own.hook.is_some())
+            self.announced().into_iter().filter(|(_, claim)| claim.hook.is_some())
         {
             if self.hooks_done.insert((host, address, generation)) {
                 self.switched.insert(address, host);
@@ -319,7 +319,7 @@ impl Cluster {
 
     /// Whether the outside sends the packets for an address to a host that serves it.
     pub(super) fn is_routed(&self, address: IpAddr) -> bool {
-        let Some(routing) = self.state().network_with(address).map(|own| self.state().routing_of(own)) else {
+        let Some(routing) = self.state().network_with(address).map(|network| self.state().routing_of(network)) else {
             return true;
         };
         let gets = |host: &HostId| routing.on_move.is_none() || self.switched.get(&address) == Some(host);
@@ -342,7 +342,7 @@ impl Cluster {
 
     fn report_faults(&mut self) {
         for host in Vec::from_iter(self.machines.keys().copied().filter(|host| self.follows(*host))) {
-            let Some(broken) = self.machines.get(&host).map(|own| &own.faults) else { continue };
+            let Some(broken) = self.machines.get(&host).map(|machine| &machine.faults) else { continue };
             let known = self
                 .state()
                 .faults_of(host)
@@ -367,23 +367,23 @@ impl Cluster {
     fn run_housekeeping(&mut self) {
         let (now, Some((lapses, since))) = (self.now, &mut self.leader) else { return };
         let (mut marks, mut pings) = (Vec::new(), Vec::new());
-        for (host, own) in &mut self.machines {
-            if own.in_majority_since.is_some() {
-                own.old_state.take_if(|_| own.booted_at + CATCHING_UP <= now);
+        for (host, machine) in &mut self.machines {
+            if machine.in_majority_since.is_some() {
+                machine.old_state.take_if(|_| machine.booted_at + CATCHING_UP <= now);
             }
-            if own.in_majority_since.is_some() || (own.is_hung && own.power == Power::On) {
-                own.heard_at = now;
+            if machine.in_majority_since.is_some() || (machine.is_hung && machine.power == Power::On) {
+                machine.heard_at = now;
                 lapses.heard(*host, now);
                 pings.push((
                     *host,
-                    Progress { applied: LogIndex::default(), is_behind: own.is_hung, misses_renewals: false },
+                    Progress { applied: LogIndex::default(), is_behind: machine.is_hung, misses_renewals: false },
                 ));
             }
-            let (host, last_heard) = (*host, START.after(own.heard_at));
+            let (host, last_heard) = (*host, START.after(machine.heard_at));
             marks.extend(match self.model.host_is_active(host) {
-                Some(false) if own.heard_at == now => Some(CommandBody::MarkHostActive { host }),
+                Some(false) if machine.heard_at == now => Some(CommandBody::MarkHostActive { host }),
                 Some(true)
-                    if own.heard_at.max(*since) + inactive_after(self.model.compute(), host) <= now =>
+                    if machine.heard_at.max(*since) + inactive_after(self.model.compute(), host) <= now =>
                 {
                     Some(CommandBody::MarkHostInactive { host, last_heard })
                 }

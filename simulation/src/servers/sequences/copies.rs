@@ -26,8 +26,8 @@ fn schedule(name: &str, destination: Destination, choice: &mut Choice) -> Schedu
 impl World {
     fn any_schedule(&self, choice: &mut Choice, suits: impl Fn(&Destination) -> bool) -> Option<Schedule> {
         let all =
-            self.source.state().plans().map(|plan| &plan.schedule).filter(|own| suits(&own.destination));
-        choice.among(all, |own| own.name.clone()).cloned()
+            self.source.state().plans().map(|plan| &plan.schedule).filter(|schedule| suits(&schedule.destination));
+        choice.among(all, |schedule| schedule.name.clone()).cloned()
     }
 
     pub(super) fn replicate(&mut self, choice: &mut Choice) -> Option<()> {
@@ -50,7 +50,7 @@ impl World {
     }
 
     pub(super) fn back_up(&mut self, choice: &mut Choice) -> Option<()> {
-        let dataset = choice.among(self.source.state().datasets(), |own| own.name.clone())?.name.clone();
+        let dataset = choice.among(self.source.state().datasets(), |other_dataset| other_dataset.name.clone())?.name.clone();
         let new = schedule(&format!("into-{dataset}"), Destination::Dataset(dataset), choice);
         let line = format!("backup job add {} --every {}m", new.name, new.cycle_minutes);
         self.ask(Side::Source, &line, ComputeCommand::add_schedule(new)).ok()
@@ -81,7 +81,7 @@ impl World {
     }
 
     pub(super) fn run_schedules(&mut self, choice: &mut Choice) -> Option<()> {
-        let only = self.any_schedule(choice, |_| true).filter(|_| choice.chance(200)).map(|own| own.name);
+        let only = self.any_schedule(choice, |_| true).filter(|_| choice.chance(200)).map(|schedule| schedule.name);
         let names = self.source.state().plans().map(|plan| plan.schedule.name.clone());
         for name in Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name))) {
             drop(self.ask(Side::Source, &format!("job run {name}"), ComputeCommand::Run(name)));
@@ -152,7 +152,7 @@ impl World {
     }
 
     pub(super) fn remove_dataset(&mut self, choice: &mut Choice) -> Option<()> {
-        let name = choice.among(self.source.state().datasets(), |own| own.name.clone())?.name.clone();
+        let name = choice.among(self.source.state().datasets(), |dataset| dataset.name.clone())?.name.clone();
         let command = ComputeCommand::RemoveDataset(name.clone(), name != REPOSITORY);
         self.ask(Side::Source, &format!("backup dataset remove {name}"), command).ok()
     }

@@ -66,7 +66,7 @@ impl World {
         self.source.set_cut(host, true);
         self.source.site.kill_process(host);
         self.source.site.outside.steps.retain(|(asker, _), _| *asker != host);
-        self.source.machines.entry(host).and_modify(|own| own.is_crashed = true);
+        self.source.machines.entry(host).and_modify(|machine| machine.is_crashed = true);
     }
 
     /// The processes of a host hang, while its kernel answers ARP.
@@ -102,7 +102,7 @@ impl World {
     /// A host boots while Palisade does not start there.
     pub(super) fn boot_crashed(&mut self, choice: &mut Choice) -> Option<()> {
         let host =
-            self.busy_host(choice).filter(|host| self.source.is(*host, |own| own.power != Power::Gone))?;
+            self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
         self.set_power(Side::Source, host, Power::Off);
         self.source.set_cut(host, true);
         self.source.machines.get_mut(&host)?.is_crashed = true;
@@ -158,9 +158,9 @@ impl World {
 
     /// The other hosts lose their power, and a person starts the servers on the one that is left.
     pub(super) fn run_alone(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = choice.host(self, |host| self.source.is(host, |own| own.power == Power::On))?;
-        let others = Vec::from_iter(self.source.members().into_iter().filter(|own| *own != host));
-        (self.source.is(host, |own| own.power == Power::On) && !others.is_empty()).then_some(())?;
+        let host = choice.host(self, |host| self.source.is(host, |machine| machine.power == Power::On))?;
+        let others = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
+        (self.source.is(host, |machine| machine.power == Power::On) && !others.is_empty()).then_some(())?;
         others.into_iter().for_each(|other| self.set_power(Side::Source, other, Power::Off));
         let (with_copies, site) = (choice.chance(500), &mut self.source.site);
         let started = site.engines.get_mut(&host)?.run_alone(&mut site.ceph, with_copies, self.now);

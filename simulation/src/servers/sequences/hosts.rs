@@ -21,7 +21,7 @@ impl World {
     }
 
     pub(super) fn set_power(&mut self, side: Side, host: HostId, power: Power) {
-        if self.cluster(side).is(host, |own| ![Power::Gone, power].contains(&own.power)) {
+        if self.cluster(side).is(host, |machine| ![Power::Gone, power].contains(&machine.power)) {
             let verb = match power {
                 Power::On => "boots",
                 Power::Off => "loses its power",
@@ -42,7 +42,7 @@ impl World {
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
-        if self.source.is(host, |own| own.is_cut != is_cut) {
+        if self.source.is(host, |machine| machine.is_cut != is_cut) {
             self.note_fault(&format!(
                 "h{host} {}",
                 if is_cut { "reaches only the phones" } else { "is connected again" }
@@ -64,7 +64,7 @@ impl World {
 
     /// Whether a host is gone for good and still a member.
     pub(super) fn has_lost_a_host(&self) -> bool {
-        let is_gone = |side: Side, host| self.cluster(side).is(host, |own| own.power == Power::Gone);
+        let is_gone = |side: Side, host| self.cluster(side).is(host, |machine| machine.power == Power::Gone);
         is_gone(Side::Site, SITE_HOST)
             || self.source.members().into_iter().any(|host| is_gone(Side::Source, host))
     }
@@ -129,7 +129,7 @@ impl World {
 
     pub(super) fn bring_back(&mut self, choice: &mut Choice) -> Option<()> {
         let away =
-            self.source.machines.iter().filter(|(_, own)| own.power != Power::Gone && !own.is_connected());
+            self.source.machines.iter().filter(|(_, machine)| machine.power != Power::Gone && !machine.is_connected());
         let host = choice.among(away.map(|(host, _)| *host), |host| host.get())?;
         if choice.chance(800) {
             self.set_cut(host, false);
@@ -160,7 +160,7 @@ impl World {
                 .source
                 .machines
                 .get_mut(&host)
-                .is_some_and(|own| !std::mem::take(&mut own.faults).is_empty())
+                .is_some_and(|machine| !std::mem::take(&mut machine.faults).is_empty())
             {
                 self.note_fault(&format!("h{host} has its uplink and its pools again"));
             }
@@ -187,8 +187,8 @@ impl World {
 
     pub(super) fn remove_named_host(&mut self, host: HostId) -> Option<()> {
         // The consensus lets a removal wait while the hosts that stay would have no majority.
-        let staying = Vec::from_iter(self.source.members().into_iter().filter(|own| *own != host));
-        let answering = staying.iter().filter(|own| self.source.is(**own, |own| own.is_connected()));
+        let staying = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
+        let answering = staying.iter().filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
         self.read_news();
         let (before, question) =
@@ -212,7 +212,7 @@ impl World {
 
     /// Loses all hosts but one, which goes on alone.
     pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
-        let is_left = |host| self.source.is(host, |own| own.power != Power::Gone);
+        let is_left = |host| self.source.is(host, |machine| machine.power != Power::Gone);
         let survivor = choice
             .among(self.source.members().into_iter().filter(|host| is_left(*host)), |host| host.get())?;
         (1 < self.source.members().len()).then_some(())?;

@@ -79,12 +79,12 @@ impl World {
     }
 
     fn reaches_site(&self, host: HostId) -> bool {
-        self.link.up_since.is_some() && self.source.is(host, |own| own.is_connected())
+        self.link.up_since.is_some() && self.source.is(host, |machine| machine.is_connected())
     }
 
     pub(super) fn serve_link(&mut self) {
         let is_up =
-            !self.link.is_cut && self.site.is(SITE_HOST, |own| own.power == Power::On) && self.is_paired();
+            !self.link.is_cut && self.site.is(SITE_HOST, |machine| machine.power == Power::On) && self.is_paired();
         self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
         for (host, site) in Vec::from_iter(self.source.site.outside.questions.keys().cloned()) {
             let taken = self.site.state().taken_from(SOURCE).filter(|_| self.reaches_site(host));
@@ -215,7 +215,7 @@ impl World {
             .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), server, point, is_last })
             .map_err(refused)?;
         let state = self.site.state();
-        let taken = state.server(server).and_then(|own| state.point(server, point, &own.place));
+        let taken = state.server(server).and_then(|other_server| state.point(server, point, &other_server.place));
         let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
         let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.admit(transfer.epoch_token)?;

@@ -55,11 +55,11 @@ pub(super) struct Question {
 pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
     let ties = state.ties_of(host);
     let (datasets, schedules) =
-        (ties.datasets.iter().map(|own| &own.name), ties.schedules.iter().map(|own| &own.schedule.name));
+        (ties.datasets.iter().map(|dataset| &dataset.name), ties.schedules.iter().map(|schedule_state| &schedule_state.schedule.name));
     Question {
         points: ties.copies.iter().map(|point| point.id).collect(),
         volumes: ties.abandoned.iter().map(|(id, _)| *id).collect(),
-        names: datasets.chain(schedules).chain(ties.images.iter().map(|own| &own.image.name)).cloned().collect(),
+        names: datasets.chain(schedules).chain(ties.images.iter().map(|image| &image.image.name)).cloned().collect(),
     }
 }
 

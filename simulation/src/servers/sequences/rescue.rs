@@ -81,7 +81,7 @@ impl World {
             drop(self.delete_server((Side::Source, id)));
         } else {
             let is_there = self.link.up_since.is_some()
-                && self.site.state().servers_of_source(SOURCE).any(|(own, _)| own == other_id(id));
+                && self.site.state().servers_of_source(SOURCE).any(|(server_id, _)| server_id == other_id(id));
             self.site.state().points_from_site(other_id(id)).next().filter(|_| is_there)?;
             self.take_over_at_site(&server.profile.name, other_id(id), None);
         }

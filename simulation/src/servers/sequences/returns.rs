@@ -20,7 +20,7 @@ impl World {
     /// first, so that the cluster takes it for a stranger.
     pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
         let former =
-            self.busy_host(choice).filter(|host| self.source.is(*host, |own| own.power != Power::Gone))?;
+            self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
         (3 <= self.source.members().len() && self.source.machines.len() < MOST_MACHINES).then_some(())?;
         // What a person has started there alone, only an adoption by hand brings into the cluster.
         self.source.site.engines.get(&former).filter(|engine| engine.borrowed.is_empty())?;
@@ -161,7 +161,7 @@ impl World {
             self.come_to_rest();
         }
         let mut removed =
-            self.source.state().kept_customers().filter(|own| own.stage == CustomerStage::Removed);
+            self.source.state().kept_customers().filter(|customer| customer.stage == CustomerStage::Removed);
         let customer = removed.next_back()?.clone();
         let name = customer.name;
         let removed_at = customer.removed_at;

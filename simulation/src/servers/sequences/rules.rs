@@ -129,7 +129,7 @@ impl World {
             self.judge
                 .guests
                 .entry((side, task.at.host, id))
-                .and_modify(|own| *own = own.or(Some(Exemption::Forced)));
+                .and_modify(|exemption| *exemption = exemption.or(Some(Exemption::Forced)));
         }
         if task.work == TaskKind::Delete {
             self.deletion_has_started((side, id));

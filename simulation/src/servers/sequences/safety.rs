@@ -71,7 +71,7 @@ impl World {
     pub(super) fn silence_target(&mut self, choice: &mut Choice) -> Option<()> {
         let state = self.source.state();
         let has_copies =
-            |host| state.servers().any(|server| state.replicas(server).any(|own| own.place.host == host));
+            |host| state.servers().any(|server| state.replicas(server).any(|point| point.place.host == host));
         let host = choice.host(self, has_copies).filter(|host| self.source.follows(*host))?;
         self.set_cut(host, true);
         (0..2 * choice.prng.pick(&[25, 120, 330])?).for_each(|_| self.pass());

@@ -199,12 +199,12 @@ impl World {
 
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
         let ((side, server), nic) = (choice.any_server(self)?, nic(choice));
-        let own = server.profile.addresses().next().map(|own| own.address);
+        let own = server.profile.addresses().next().map(|address| address.address);
         let new = nic.address.map(|address| address.to_string()).unwrap_or_default();
         let (line, command) = match (own, choice.prng.below(3)) {
-            (Some(own), 0) => (format!("remove {own}"), ComputeCommand::RemoveAddress(server.id, own)),
-            (Some(own), 1) => {
-                (format!("change {own} {new}"), ComputeCommand::ChangeAddress(server.id, own, nic))
+            (Some(address), 0) => (format!("remove {address}"), ComputeCommand::RemoveAddress(server.id, address)),
+            (Some(address), 1) => {
+                (format!("change {address} {new}"), ComputeCommand::ChangeAddress(server.id, address, nic))
             }
             _ => (format!("add {new}"), ComputeCommand::AddAddress(server.id, nic)),
         };
@@ -382,7 +382,7 @@ impl World {
             (point.place.host, Some(point.id))
         };
         let is_forced = choice.chance(300);
-        if is_forced && choice.chance(800) && self.source.is(server.place.host, |own| own.is_cut) {
+        if is_forced && choice.chance(800) && self.source.is(server.place.host, |machine| machine.is_cut) {
             self.set_power(Side::Source, server.place.host, Power::Off);
         }
         self.take_over_from(server.id, target, is_forced).ok()

@@ -175,7 +175,7 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
         PORT_KINDS,
         &[LAST_SHARED_KIND],
     ];
-    all.into_iter().flatten().copied().find(|(own, ..)| *own == name)
+    all.into_iter().flatten().copied().find(|(candidate, ..)| *candidate == name)
 }
 
 /// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.

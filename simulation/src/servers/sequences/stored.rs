@@ -56,8 +56,8 @@ impl FromStr for Stored {
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
             if let Some(comment) = line.strip_prefix('#') {
                 comments.push(comment.trim());
-            } else if let (Some(action), Some(own)) = (line.strip_prefix(INDENT), actions.last_mut()) {
-                own.push(action.to_owned());
+            } else if let (Some(action), Some(items)) = (line.strip_prefix(INDENT), actions.last_mut()) {
+                items.push(action.to_owned());
             } else {
                 steps.push(line.parse().map_err(|why| format!("line {number}: {why}"))?);
                 actions.push(Vec::new());

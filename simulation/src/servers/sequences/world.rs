@@ -145,7 +145,7 @@ impl World {
 
     pub(super) fn has_disk(&self, side: Side, host: HostId) -> bool {
         let cluster = self.cluster(side);
-        cluster.is_member(host) && cluster.is(host, |own| own.power != Power::Gone)
+        cluster.is_member(host) && cluster.is(host, |machine| machine.power != Power::Gone)
     }
 
     pub(super) fn note(&mut self, line: &str) {

@@ -35,7 +35,7 @@ impl Writes {
     /// Adds a write to a volume that holds `last`, and returns its id.
     pub(super) fn add(&mut self, last: Write, writer: (Side, ServerId), name: &str) -> Write {
         let own = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
-        if let Some(branch) = own.filter(|own| own.newest == last && own.writer == writer) {
+        if let Some(branch) = own.filter(|other_branch| other_branch.newest == last && other_branch.writer == writer) {
             (branch.newest, branch.is_released) = (last + 1, false);
             return branch.newest;
         }
@@ -52,8 +52,8 @@ impl Writes {
 
     /// Whether a volume or a snapshot that holds `last` has a write.
     pub(super) fn has(&self, last: Write, write: Write) -> bool {
-        let parent = |own: &Write| Some(self.branches.get(Self::place_of(*own)?)?.parent);
-        std::iter::successors(Some(last), parent).any(|own| own >> HALF == write >> HALF && write <= own)
+        let parent = |candidate: &Write| Some(self.branches.get(Self::place_of(*candidate)?)?.parent);
+        std::iter::successors(Some(last), parent).any(|successor| successor >> HALF == write >> HALF && write <= successor)
     }
 
     /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two are
@@ -73,7 +73,7 @@ impl Writes {
     pub(super) fn release(&mut self, given_up: &[Write], kept: &[Write]) -> bool {
         let holds = |all: &[Write], write| all.iter().any(|last| self.has(*last, write));
         let is_given_up =
-            |own: &Branch| !own.is_released && holds(given_up, own.newest) && !holds(kept, own.newest);
+            |branch: &Branch| !branch.is_released && holds(given_up, branch.newest) && !holds(kept, branch.newest);
         let released = Vec::from_iter(self.branches.iter().map(is_given_up));
         self.branches.iter_mut().zip(&released).for_each(|(branch, is_new)| branch.is_released |= is_new);
         released.contains(&true)

@@ -53,7 +53,7 @@ impl Link {
         let (mut parts, body) = response.into_parts();
         let wait = text(&parts.headers, &RETRY_AFTER);
         // The library panics at a wait beyond the end of time, and at a `newNonce` that is no URL.
-        if wait.as_ref().and_then(|own| own.trim().parse::<u64>().ok()) > Some(u32::MAX.into()) {
+        if wait.as_ref().and_then(|other_wait| other_wait.trim().parse::<u64>().ok()) > Some(u32::MAX.into()) {
             parts.headers.remove(RETRY_AFTER);
         }
         *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = wait;

@@ -20,12 +20,12 @@ pub type Window = std::ops::Range<Timestamp>;
 pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
     let first = CertificateDer::from_pem_slice(pem).ok()?;
     let (_, parsed) = x509_parser::parse_x509_certificate(&first).ok()?;
-    let issuer = parsed.extensions().iter().find_map(|own| {
-        let ParsedExtension::AuthorityKeyIdentifier(found) = own.parsed_extension() else { return None };
+    let issuer = parsed.extensions().iter().find_map(|extension| {
+        let ParsedExtension::AuthorityKeyIdentifier(found) = extension.parsed_extension() else { return None };
         found.key_identifier.as_ref()
     })?;
     let [authority_key_identifier, serial] =
-        [issuer.0, parsed.raw_serial()].map(|own| URL_SAFE_NO_PAD.encode(own).into());
+        [issuer.0, parsed.raw_serial()].map(|raw_serial| URL_SAFE_NO_PAD.encode(raw_serial).into());
     Some(CertificateIdentifier { authority_key_identifier, serial })
 }
 

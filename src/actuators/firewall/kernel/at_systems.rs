@@ -88,7 +88,7 @@ pub(super) fn wanted(
         let phones = sparing.phones.iter().filter(|_| set.list == List::SparedPhones);
         let exceptions = phones.map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
         for (element, lasts) in exceptions.chain([(block(*at), lasts)]) {
-            wanted.extend(element.filter(|(own, _)| *own == set).map(|(_, single)| (single, Some(lasts))));
+            wanted.extend(element.filter(|(set_id, _)| *set_id == set).map(|(_, single)| (single, Some(lasts))));
         }
     }
     wanted

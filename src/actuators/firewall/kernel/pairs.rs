@@ -27,7 +27,7 @@ impl Kernel {
     ) -> BTreeMap<Single, Option<Duration>> {
         let blocked = pairs.iter().filter(|(pair, _)| !self.passing.hold(pair.source));
         let wanted = blocked.filter_map(|(pair, until)| {
-            let (_, single) = element(*pair).filter(|(own, _)| *own == set)?;
+            let (_, single) = element(*pair).filter(|(set_id, _)| *set_id == set)?;
             Some((single, Some(timeout(until.since(now))?)))
         });
         wanted.collect()

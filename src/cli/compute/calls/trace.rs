@@ -48,9 +48,9 @@ const LEG_TABLE: Table<CallLeg, 6> = Table {
     row: |leg| {
         let status = leg.status.filter(|status| 300 <= *status).map(|status| format!(" {status}"));
         let audio = |is_inbound| {
-            let stretches = leg.timeline.iter().filter(|own| own.inbound == is_inbound);
+            let stretches = leg.timeline.iter().filter(|stretch| stretch.inbound == is_inbound);
             let told = Vec::from_iter(
-                stretches.map(|own| format!("{}-{} {}", own.from_second, own.until_second, own.state)),
+                stretches.map(|stretch| format!("{}-{} {}", stretch.from_second, stretch.until_second, stretch.state)),
             );
             plain(&or_dash(Some(told.join(", ")).filter(|told| !told.is_empty())))
         };
@@ -97,7 +97,7 @@ pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOption
     let call = loop {
         let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after}"))?;
         let new = Vec::from_iter(
-            trace.messages.iter().filter(|own| last.as_ref().is_none_or(|last| !last.messages.contains(own))),
+            trace.messages.iter().filter(|message| last.as_ref().is_none_or(|last| !last.messages.contains(message))),
         );
         if let Some(path) = options.pcap.as_ref().filter(|_| last.is_none() || !new.is_empty()) {
             save(host, &query, path)?;
@@ -150,19 +150,19 @@ struct Ladder {
 
 impl Ladder {
     fn print(&mut self, message: &TracedMessage, trace: &CallTrace, is_full: bool) {
-        let side = |own: &TracedMessage| {
+        let side = |traced_message: &TracedMessage| {
             let legs = trace.call.iter().flat_map(|call| &call.legs);
             let nearest = legs.rev().max_by_key(|leg| {
                 (
-                    leg.call_id == own.call_id,
-                    peer(own).contains(&leg.address),
-                    peer(own).ends_with(&format!(":{}", leg.port)),
+                    leg.call_id == traced_message.call_id,
+                    peer(traced_message).contains(&leg.address),
+                    peer(traced_message).ends_with(&format!(":{}", leg.port)),
                 )
             });
             nearest.is_some_and(|leg| !leg.inbound)
         };
         let first_of =
-            |is_right| [message].into_iter().chain(&trace.messages).find(|own| side(own) == is_right);
+            |is_right| [message].into_iter().chain(&trace.messages).find(|traced_message| side(traced_message) == is_right);
         let (is_right, day) = (side(message), message.at.0.get(..10).unwrap_or_default());
         if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {
             self.peers =

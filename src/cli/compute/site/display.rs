@@ -96,7 +96,7 @@ pub(super) fn print_site(site: &Site) {
     let until =
         site.invited_until.as_ref().map(|end| format!(" until {}", format_time(end))).unwrap_or_default();
     let mapped =
-        site.networks.iter().filter_map(|own| Some(format!("{} to {}", own.network, own.to.as_ref()?)));
+        site.networks.iter().filter_map(|network| Some(format!("{} to {}", network.network, network.to.as_ref()?)));
     print_name_value_rows(&[
         ("site", plain(&site.name)),
         ("role", role),
@@ -132,7 +132,7 @@ pub(super) fn print_attention(site: &Site) {
             problem_text(site.problem.as_ref())
         );
     }
-    for network in site.networks.iter().filter(|own| own.to.is_none()).map(|own| plain(&own.network)) {
+    for network in site.networks.iter().filter(|site_network| site_network.to.is_none()).map(|site_network| plain(&site_network.network)) {
         println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
     }
     let taken = Vec::from_iter(site.servers.iter().filter(|server| server.taken_over).map(|server| plain(&server.name)));
@@ -154,8 +154,8 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
     let (mut points, mut uses, mut failures) = (Vec::new(), Vec::new(), Vec::new());
     for name in names {
         match fetch_points(host, &name) {
-            Ok((own, used)) => {
-                points.extend(own);
+            Ok((receiveds, used)) => {
+                points.extend(receiveds);
                 uses.push(format!("used with {}: {used}", plain(&name)));
             }
             Err(failure) => failures.push(failure),

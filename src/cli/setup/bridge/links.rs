@@ -64,7 +64,7 @@ impl Link {
 
     /// Without the addresses that IPv6 makes up by itself, which may differ on a bridge.
     fn addresses(&self) -> impl Iterator<Item = &Address> {
-        self.addr_info.iter().filter(|own| own.scope == "global" && (own.local.is_ipv4() || !own.dynamic))
+        self.addr_info.iter().filter(|address| address.scope == "global" && (address.local.is_ipv4() || !address.dynamic))
     }
 }
 
@@ -95,7 +95,7 @@ impl Network {
     }
 
     pub(super) fn has_address(&self, address: &str) -> bool {
-        self.links.iter().flat_map(|link| &link.addr_info).any(|own| own.local.to_string() == address)
+        self.links.iter().flat_map(|link| &link.addr_info).any(|other_address| other_address.local.to_string() == address)
     }
 
     /// Whether it is wired Ethernet, with nothing above or below it.
@@ -113,7 +113,7 @@ impl Network {
 
     /// The subnets that contain their gateway: only there an address follows its server by itself.
     pub(super) fn subnets(&self, link: &Link) -> Vec<Subnet> {
-        let ranges = link.addresses().filter_map(|own| IpNet::new(own.local, own.prefixlen).ok());
+        let ranges = link.addresses().filter_map(|address| IpNet::new(address.local, address.prefixlen).ok());
         let subnet = |range: IpNet| {
             Some(Subnet { range: range.trunc(), gateway: self.gateways(link).find(|it| range.contains(it))? })
         };
@@ -141,7 +141,7 @@ impl Network {
     pub(super) fn commands_to_restore(&self, port: &Link) -> String {
         let name = &port.ifname;
         let addresses =
-            port.addresses().filter(|own| !own.dynamic).map(|Address { local, prefixlen, .. }| {
+            port.addresses().filter(|address| !address.dynamic).map(|Address { local, prefixlen, .. }| {
                 format!("ip address add {local}/{prefixlen} dev {name} 2>/dev/null\n")
             });
         let routes = self.routes_of(port).filter(|route| route.protocol.is_empty()).map(|route| {

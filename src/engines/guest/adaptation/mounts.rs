@@ -26,7 +26,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     for path in adaptation.files.list(UNIT_FOLDER, |name| name.ends_with(".mount") || name.ends_with(".swap")) {
         let text = adaptation.files.read_text(&path);
         let value =
-            |wanted| unit_settings(&text).filter(|(key, _)| *key == wanted).last().map_or("", |own| own.1);
+            |wanted| unit_settings(&text).filter(|(key, _)| *key == wanted).last().map_or("", |unit_setting| unit_setting.1);
         if !value("What").is_empty() && !is_possible(value("Type"), value("Options")) {
             adaptation.set_aside(&path, &format!("a container cannot mount {}", value("What")))?;
             let name = path.rsplit('/').next().unwrap_or_default();
@@ -36,7 +36,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let folders =
         adaptation.files.list(UNIT_FOLDER, |name| name.ends_with(".wants") || name.ends_with(".requires"));
     for folder in folders.iter().take(MAX_DEPENDENCY_FOLDERS) {
-        let links = adaptation.files.list(folder, |name| names.iter().any(|own| own == name));
+        let links = adaptation.files.list(folder, |name| names.iter().any(|other_name| other_name == name));
         links.iter().try_for_each(|link| adaptation.files.remove(link))?;
     }
     Ok(())
@@ -65,7 +65,7 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
             let is_for_data = folder.starts_with('/')
                 && !["/boot", "/efi", "/proc", "/sys", "/dev", "/media"]
                     .iter()
-                    .any(|own| folder.starts_with(own));
+                    .any(|candidate| folder.starts_with(candidate));
             let missing = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
                 "; NO FILES of it have come"
             } else {

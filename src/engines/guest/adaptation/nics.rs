@@ -124,7 +124,7 @@ impl FoundSettings {
                     self.name_servers.extend(words.filter_map(parse))
                 }
                 "address" | "address1" | "addresses" | "ipaddr" | "-" => {
-                    let own = words.next().and_then(parse).filter(|own| own.is_ipv4() && !own.is_loopback());
+                    let own = words.next().and_then(parse).filter(|address| address.is_ipv4() && !address.is_loopback());
                     self.address = self.address.or(own);
                 }
                 _ => {}

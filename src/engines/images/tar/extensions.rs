@@ -30,7 +30,7 @@ impl Extensions {
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&[u8]> {
-        self.0.iter().rfind(|(own, value)| own == key && !value.is_empty()).map(|(_, value)| value.as_slice())
+        self.0.iter().rfind(|(candidate, value)| candidate == key && !value.is_empty()).map(|(_, value)| value.as_slice())
     }
 
     pub(super) fn path(&self, key: &str) -> Option<PathBuf> {

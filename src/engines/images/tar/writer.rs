@@ -130,7 +130,7 @@ fn records_of(entry: &Entry) -> Vec<u8> {
         add_record(&mut records, &format!("{ATTRIBUTE_PREFIX}{name}"), value);
     }
     for (name, key) in ACL_KEYS {
-        if let Some((_, text)) = entry.text_acls.iter().find(|(own, _)| *own == name) {
+        if let Some((_, text)) = entry.text_acls.iter().find(|(text_acl, _)| *text_acl == name) {
             add_record(&mut records, key, text.as_bytes());
         }
     }

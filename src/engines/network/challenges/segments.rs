@@ -49,18 +49,18 @@ impl Answers {
                 .ok()?;
         let Some(TransportSlice::Tcp(tcp)) = &packet.transport else { return None };
         let (client, server, header, builder): (IpAddr, IpAddr, _, _) = match packet.net? {
-            NetSlice::Ipv4(own) => {
-                let (from, to) = (own.header().source(), own.header().destination());
-                (from.into(), to.into(), own.header().slice().as_ptr(), PacketBuilder::ipv4(to, from, HOPS))
+            NetSlice::Ipv4(slice) => {
+                let (from, to) = (slice.header().source(), slice.header().destination());
+                (from.into(), to.into(), slice.header().slice().as_ptr(), PacketBuilder::ipv4(to, from, HOPS))
             }
-            NetSlice::Ipv6(own) => {
-                let (from, to) = (own.header().source(), own.header().destination());
-                (from.into(), to.into(), own.header().slice().as_ptr(), PacketBuilder::ipv6(to, from, HOPS))
+            NetSlice::Ipv6(slice) => {
+                let (from, to) = (slice.header().source(), slice.header().destination());
+                (from.into(), to.into(), slice.header().slice().as_ptr(), PacketBuilder::ipv6(to, from, HOPS))
             }
             NetSlice::Arp(_) => return None,
         };
         let is_ours =
-            tcp.destination_port() == PORT && self.addresses.iter().any(|own| own.contains(&server));
+            tcp.destination_port() == PORT && self.addresses.iter().any(|network| network.contains(&server));
         let reply = is_ours.then(|| self.choose((client, server), tcp, now))??;
 
         let link = frame.get(..header.addr().checked_sub(frame.as_ptr().addr())?)?;

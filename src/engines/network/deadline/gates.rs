@@ -102,7 +102,7 @@ impl Classifier {
 
     /// Forgets the gateways of all other networks.
     pub(crate) fn keep_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
-        for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|own| !is_kept(*own)))
+        for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|candidate| !is_kept(*candidate)))
         {
             let _has_gone = self.gateways.remove(&network);
         }

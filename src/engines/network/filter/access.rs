@@ -31,9 +31,9 @@ impl<'a> Access<'a> {
         let is_all_open = reach.is_some_and(|reach| reach.networks.is_none());
         let private = if is_all_open { &[] } else { isolation.private_networks.as_slice() };
         let mut open = reach.and_then(|reach| reach.networks.clone()).unwrap_or_default();
-        for own in settings.addresses() {
-            open.push(own.trunc());
-            open.extend(private.iter().filter(|network| network.contains(&own.addr())));
+        for other_network in settings.addresses() {
+            open.push(other_network.trunc());
+            open.extend(private.iter().filter(|network| network.contains(&other_network.addr())));
         }
         let reaches_console = reach.is_some_and(|reach| reach.console);
         let is_unplugged = isolation.unplugged.contains(&server_id);

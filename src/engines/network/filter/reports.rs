@@ -81,7 +81,7 @@ fn still_counts(packet: Filtered, nic: &FilteredNic, settings: &Settings, access
     match packet {
         Filtered::Mac(mac) => is_watched && !settings.macs(nic).contains(&mac),
         Filtered::Address(source) => {
-            is_watched && !settings.sources(nic).iter().any(|own| own.contains(&source))
+            is_watched && !settings.sources(nic).iter().any(|network| network.contains(&source))
         }
         Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_watched,
         Filtered::PeerPort(port) | Filtered::ConsolePort(port) => access.closed_ports().contains(&port),

@@ -279,7 +279,7 @@ fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, St
     let macs = settings.macs(nic).into_iter().map(|mac| format!("0x{}", raw_mac(mac)));
     vec![
         ("$MACS", list(macs).unwrap_or_default()),
-        ("$NOT_OWN4", list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |own| format!("!= {own}"))),
+        ("$NOT_OWN4", list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}"))),
         ("$OWN6", list(of(Family::V6)).unwrap_or_default()),
         ("$RAW_OWN6", list(of(Family::V6).map(raw_range)).unwrap_or_default()),
         ("$IF_FORGED", if settings.mode == AddressFilter::On { "drop" } else { "continue" }.to_owned()),

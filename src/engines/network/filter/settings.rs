@@ -65,12 +65,12 @@ impl Settings {
     /// The settings of a server that is about to start.
     pub(crate) fn of(definition: &RunConfig) -> Self {
         let nic = |first: &NicConfig| {
-            let own = definition.addresses().filter(|own| own.number == first.number);
+            let own = definition.addresses().filter(|config| config.number == first.number);
             Some(FilteredNic {
                 number: first.number,
                 bridge: first.bridge.clone()?,
                 vlan: first.vlan,
-                addresses: own.map(|own| own.address).collect(),
+                addresses: own.map(|config| config.address).collect(),
                 mac: first.mac,
                 next_mac: first.mac,
                 former_macs: Vec::new(),
@@ -107,7 +107,7 @@ impl Settings {
             }
         }
         let others = other_nics.into_iter().flat_map(|nic| nic.addresses);
-        new.more_addresses = others.filter(|other| new.addresses().all(|own| own != *other)).collect();
+        new.more_addresses = others.filter(|other| new.addresses().all(|network| network != *other)).collect();
         new
     }
 
@@ -140,7 +140,7 @@ impl Settings {
     pub(super) fn has_no_ipv6(&self, nic: &FilteredNic) -> bool {
         let is_global = |allowed: &AllowedAddress| matches!(allowed, AllowedAddress::Range(IpNet::V6(range)) if !range.addr().is_unicast_link_local());
         self.mode == AddressFilter::On
-            && nic.addresses.iter().all(|own| own.addr().is_ipv4())
+            && nic.addresses.iter().all(|network| network.addr().is_ipv4())
             && !self.allowed.iter().any(is_global)
     }
 
@@ -161,14 +161,14 @@ impl Settings {
     /// The IP addresses with which a card may send. They include those of the other cards, since
     /// Linux answers through its default route whichever card the request came by.
     pub(super) fn sources(&self, nic: &FilteredNic) -> Vec<IpNet> {
-        let mut sources: Vec<_> = self.addresses().map(|own| IpNet::from(own.addr())).collect();
+        let mut sources: Vec<_> = self.addresses().map(|network| IpNet::from(network.addr())).collect();
         sources.extend(self.allowed.iter().filter_map(|allowed| match allowed {
             AllowedAddress::Range(range) => Some(range.trunc()),
             AllowedAddress::Mac(_) => None,
         }));
         let mut prefixes = vec![LINK_LOCAL];
-        prefixes.extend(nic.addresses.iter().filter_map(|own| match own {
-            IpNet::V6(own) if own.prefix_len() == AUTOCONFIGURED_PREFIX_LEN => Some(own.network()),
+        prefixes.extend(nic.addresses.iter().filter_map(|network| match network {
+            IpNet::V6(network) if network.prefix_len() == AUTOCONFIGURED_PREFIX_LEN => Some(network.network()),
             IpNet::V4(_) | IpNet::V6(_) => None,
         }));
         for mac in self.macs(nic).iter().chain(&nic.former_macs) {

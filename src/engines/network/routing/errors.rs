@@ -80,9 +80,9 @@ pub(super) fn inward(
             };
             taken.iter().filter(|_| *is_at_host).map(own).collect()
         });
-        rules.extend(outside.forwards.iter().map(|own| {
+        rules.extend(outside.forwards.iter().map(|forward| {
             let rule =
-                Sender::Outside.rewrites(own, (outside.address, own.ports), (*address, own.to_ports()));
+                Sender::Outside.rewrites(forward, (outside.address, forward.ports), (*address, forward.to_ports()));
             format!("{rule} ip daddr set {address} notrack accept\n")
         }));
     }
@@ -91,8 +91,8 @@ pub(super) fn inward(
 
 /// The rules that give a server's errors its outside address.
 pub(super) fn outward(ForwardedServer { address, outside, .. }: &ForwardedServer) -> String {
-    let rule = |own: &Forward| {
-        let rule = Sender::Server.rewrites(own, (*address, own.to_ports()), (outside.address, own.ports));
+    let rule = |forward: &Forward| {
+        let rule = Sender::Server.rewrites(forward, (*address, forward.to_ports()), (outside.address, forward.ports));
         format!("{IS_ERROR} {rule} ip saddr set {} accept\n", outside.address)
     };
     outside.forwards.iter().map(rule).collect()
@@ -103,10 +103,10 @@ pub(super) fn untracked(
     ForwardedServer { address, outside, .. }: &ForwardedServer,
     sender: Sender,
 ) -> String {
-    let rule = |own: &Forward| {
+    let rule = |forward: &Forward| {
         format!(
             "ip protocol icmp {} notrack accept\n",
-            sender.quotes(own.protocol, (*address, own.to_ports()))
+            sender.quotes(forward.protocol, (*address, forward.to_ports()))
         )
     };
     outside.forwards.iter().map(rule).collect()

@@ -76,7 +76,7 @@ fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool 
         let (outside, is_held) = (&server.outside, server.holder == routing.host);
         let takes_port = source != shown
             && shown.ip() == outside.address
-            && outside.forwards.iter().any(|own| own.ports.has(shown.port()));
+            && outside.forwards.iter().any(|forward| forward.ports.has(shown.port()));
         let right = if is_held { outside.address } else { server.address };
         takes_port || (source.ip() == server.address && shown.ip() != right && !stays_inside())
     })

@@ -38,16 +38,16 @@ pub(super) fn script(
 ) -> String {
     let family = |address: &IpAddr| if address.is_ipv4() { "ip" } else { "ip6" };
     let to_own = |peer: &IpAddr| {
-        let local = underlay.local.filter(|own| family(own) == family(peer));
+        let local = underlay.local.filter(|address| family(address) == family(peer));
         format!(
             "{} saddr {peer} {} accept\n",
             family(peer),
-            local.map(|own| format!("{} daddr {own}", family(&own))).unwrap_or_default()
+            local.map(|address| format!("{} daddr {address}", family(&address))).unwrap_or_default()
         )
     };
     let (inward, to_servers) = inward(routing, taken, "notrack accept");
     let by_server = |test: &str, chain: &str, servers: Vec<&ForwardedServer>| {
-        jumps(test, servers.into_iter().map(|own| (own.address, name(chain, own.address))))
+        jumps(test, servers.into_iter().map(|server| (server.address, name(chain, server.address))))
     };
     let untracked = by_server("iifgroup $GROUP ip saddr", "from", routing.forwarded.iter().collect());
     let passed_on =
@@ -55,7 +55,7 @@ pub(super) fn script(
     let held = Vec::from_iter(routing.held());
     let error_chains = errors::inward(&held, taken, |address| name("errors", address));
     let outside = BTreeMap::from_iter(
-        held.iter().map(|own| (own.outside.address, name("errors", own.outside.address))),
+        held.iter().map(|server| (server.outside.address, name("errors", server.outside.address))),
     );
     let errors_to_servers = jumps(&format!("{} ip daddr", errors::IS_ERROR), outside.into_iter());
     let words = [
@@ -116,7 +116,7 @@ fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> St
 
 fn sets(routing: &Routing) -> String {
     let ranges = |is_all: bool| {
-        Vec::from_iter(routing.networks.iter().filter(|own| is_all || own.is_routed).map(|own| own.range))
+        Vec::from_iter(routing.networks.iter().filter(|network| is_all || network.is_routed).map(|network| network.range))
     };
     let mut text = String::new();
     for (name, all) in
@@ -156,7 +156,7 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
             let chain = name(&format!("{protocol}{}", forward.ports.first), *address);
             let own = taken
                 .iter()
-                .filter(|(own, port)| *is_at_host && *own == forward.protocol && forward.ports.has(*port));
+                .filter(|(other_protocol, port)| *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port));
             let kept = String::from_iter(own.map(|(_, port)| format!("{protocol} dport {port} accept\n")));
             let rules =
                 rewrite(forward, "", ("dport", forward.to_port), &format!("ip daddr set {address} {then}"));
@@ -261,7 +261,7 @@ fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
         taken.iter().map(|(protocol, port)| format!("{} dport {port} accept\n", protocol.name())),
     );
     for ForwardedServer { address, outside, .. } in routing.held() {
-        for forward in outside.forwards.iter().filter(|own| own.protocol == Protocol::Udp) {
+        for forward in outside.forwards.iter().filter(|other_forward| other_forward.protocol == Protocol::Udp) {
             let (at, to) = (outside.address, forward.to_ports());
             text += &format!(
                 "$IS_TOO_LONG ip daddr {at} udp dport {} dnat ip to {address}:{to}\n",

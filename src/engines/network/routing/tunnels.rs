@@ -50,7 +50,7 @@ pub(super) struct Underlay {
 impl Underlay {
     pub(super) fn of(routing: &Routing, links: &[Link]) -> Result<Self, Problem> {
         let present = netlink::addresses().failed_to("list the host's addresses")?;
-        let here = |address: IpAddr| present.iter().find(|own| own.net.addr() == address);
+        let here = |address: IpAddr| present.iter().find(|prefix| prefix.net.addr() == address);
         let own =
             routing.peers.iter().find_map(|(host, address)| (*host == routing.host).then_some(*address));
         let is_remote = |(host, address): &(HostId, IpAddr)| {
@@ -62,12 +62,12 @@ impl Underlay {
         let local = own.and_then(here);
         let device = links
             .iter()
-            .find(|link| local.is_some_and(|own| own.link == Some(link.number)) && link.name != "lo");
-        let overhead = if own.is_some_and(|own| own.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
+            .find(|link| local.is_some_and(|prefix| prefix.link == Some(link.number)) && link.name != "lo");
+        let overhead = if own.is_some_and(|address| address.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
         let link_mtu = device.map_or(ETHERNET_MTU, |link| link.mtu);
         Ok(Self {
             host: routing.host,
-            local: local.map(|own| own.net.addr()),
+            local: local.map(|prefix| prefix.net.addr()),
             peers: routing.peers.iter().copied().filter(is_remote).collect(),
             mtu: link_mtu.saturating_sub(overhead).clamp(MIN_MTU, ETHERNET_MTU),
             link_mtu,
@@ -83,7 +83,7 @@ impl Underlay {
         found: Option<&Link>,
         set_up: &[String],
     ) -> Result<(), Problem> {
-        let local = self.local.map(|own| own.to_string()).unwrap_or_default();
+        let local = self.local.map(|address| address.to_string()).unwrap_or_default();
         let alias =
             format!("{local}/{:.12}/tos", blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex());
         if found.is_some_and(|link| link.alias == alias && link.is_up) {
@@ -91,7 +91,7 @@ impl Underlay {
         }
         if !found.is_some_and(|link| link.is_up && link.alias.starts_with(&format!("{local}/"))) {
             let _there_may_be_none = ip(&format!("link delete dev {name} type vxlan"));
-            let from = self.local.map(|own| format!(" local {own}")).unwrap_or_default();
+            let from = self.local.map(|address| format!(" local {address}")).unwrap_or_default();
             let (vni, port) = (VNI_PREFIX << 16 | u32::from(number), NetworkRouting::PORT);
             ip(&format!(
                 "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port} tos inherit{from}"
@@ -136,7 +136,7 @@ pub(super) fn shape_bridges(routing: &Routing, underlay: &Underlay, links: &[Lin
     let (mac, mut lines) = (NetworkRouting::GATEWAY_MAC, Vec::new());
     for bridge @ Link { name, .. } in bridges_of(routing, links).into_values() {
         // The servers of a routed network reach the outside without a tunnel.
-        let is_routed = routing.networks.iter().all(|own| own.is_routed || own.bridge != *name);
+        let is_routed = routing.networks.iter().all(|network| network.is_routed || network.bridge != *name);
         let mtu = if is_routed { ETHERNET_MTU } else { underlay.mtu };
         if (bridge.mac, bridge.mtu, bridge.group) == (Some(mac), mtu, GROUP) {
             continue;

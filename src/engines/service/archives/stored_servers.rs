@@ -53,7 +53,7 @@ impl Service {
         let found = std::thread::scope(|scope| {
             let parts = all.chunks(all.len().div_ceil(MAX_READERS).max(1));
             let readers = parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().filter_map(read))));
-            Vec::from_iter(readers).into_iter().flat_map(|own| own.join().unwrap_or_default()).collect()
+            Vec::from_iter(readers).into_iter().flat_map(|handle| handle.join().unwrap_or_default()).collect()
         });
         context.check().map(|()| found)
     }
@@ -61,9 +61,9 @@ impl Service {
     /// The snapshots in an image go where its server goes, so an image without a volume is left out.
     fn stored_server_in_image(&self, pool: &SharedPool, server: ServerId) -> Result<Option<StoredServer>, Problem> {
         let found = pool.read_unused(server, |store, claimed| {
-            self.stored_server(store, server).map(|own| StoredServer { epoch: own.epoch.max(claimed.next()), ..own })
+            self.stored_server(store, server).map(|stored_server| StoredServer { epoch: stored_server.epoch.max(claimed.next()), ..stored_server })
         })?;
-        Ok(found.filter(|own| own.copies.iter().any(|copy| copy.point.is_none())))
+        Ok(found.filter(|stored_server| stored_server.copies.iter().any(|copy| copy.point.is_none())))
     }
 
     fn stored_server(&self, store: &dyn VolumeStore, server: ServerId) -> Result<StoredServer, Problem> {
@@ -73,7 +73,7 @@ impl Service {
         for point in points.filter(|point| !is_temporary(*point) && point.get() != server.get()) {
             let manifest = manifests::read(&home, server, Some(point));
             let made_at =
-                manifest.as_ref().map_or_else(|| store.made_at(server, point), |own| Ok(own.taken_at))?;
+                manifest.as_ref().map_or_else(|| store.made_at(server, point), |other_manifest| Ok(other_manifest.taken_at))?;
             copies.push(StoredCopy { point: Some(point), made_at, manifest });
         }
         let (newest, volume) = (copies.last().and_then(|copy| copy.point), store.volume(server)?);

@@ -12,7 +12,7 @@ const VLANS: RangeInclusive<u16> = 1..=4_094;
 const MAX_ENTRIES: usize = 16_384;
 
 pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
-    if let Some(vlan) = definition.addresses().filter_map(|own| own.vlan).find(|vlan| !VLANS.contains(vlan)) {
+    if let Some(vlan) = definition.addresses().filter_map(|config| config.vlan).find(|vlan| !VLANS.contains(vlan)) {
         return Err(invalid(format!("'{vlan}' is not a VLAN; use a number from 1 to 4094")));
     }
     let mut pairs = definition.addresses().zip(definition.addresses().skip(1));

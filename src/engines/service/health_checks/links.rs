@@ -135,7 +135,7 @@ impl PrivateLinks {
     }
 
     pub(in crate::service) fn forget_isolated(&self, server: ServerId) {
-        held(&self.0).retain(|own, link| *own != server || !link.key.is_isolated);
+        held(&self.0).retain(|server_id, link| *server_id != server || !link.key.is_isolated);
     }
 }
 

@@ -158,7 +158,7 @@ impl Link<'_> {
     /// A QEMU that has closed its connection says why when it is asked, so that is no error here.
     fn pass_to_qemu(&self, channel: u8, bytes: &[u8]) -> io::Result<()> {
         let socket =
-            held(&self.sockets).iter().find(|(own, _)| *own == channel).map(|(_, socket)| socket.try_clone());
+            held(&self.sockets).iter().find(|(candidate, _)| *candidate == channel).map(|(_, socket)| socket.try_clone());
         match socket.ok_or(io::ErrorKind::InvalidData)??.write_all(bytes) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(error),
             Ok(()) | Err(_) => Ok(()),

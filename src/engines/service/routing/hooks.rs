@@ -114,8 +114,8 @@ impl Hooks {
     }
 
     pub(super) fn results(&self) -> Vec<HookResult> {
-        let result = |(&(address, turn), own): (&(IpAddr, u64), &Attempts)| {
-            Some(HookResult { address, generation: turn, problem: own.result.clone()?.err() })
+        let result = |(&(address, turn), attempts): (&(IpAddr, u64), &Attempts)| {
+            Some(HookResult { address, generation: turn, problem: attempts.result.clone()?.err() })
         };
         self.attempts.iter().filter_map(result).collect()
     }
@@ -131,22 +131,22 @@ impl Hooks {
         }
         for (hook, mut all) in by_hook {
             let (mut pace, now) = (paces.remove(hook).unwrap_or_default(), since_boot());
-            all.iter_mut().for_each(|(_, own)| own.collect(&mut pace));
-            let running = all.iter().filter(|(_, own)| own.running.is_some()).count();
+            all.iter_mut().for_each(|(_, attempts)| attempts.collect(&mut pace));
+            let running = all.iter().filter(|(_, attempts)| attempts.running.is_some()).count();
             let waiting =
-                all.iter_mut().filter(|(_, own)| own.running.is_none() && own.result != Some(Ok(())));
-            if let Some((claim, own)) = waiting.min_by_key(|(_, own)| own.failures)
+                all.iter_mut().filter(|(_, attempts)| attempts.running.is_none() && attempts.result != Some(Ok(())));
+            if let Some((claim, attempts)) = waiting.min_by_key(|(_, attempts)| attempts.failures)
                 && running < MAX_RUNNING
-                && pace.allows(now, (running, routing.failing_hosts.saturating_add(1)), own.failures == 0)
+                && pace.allows(now, (running, routing.failing_hosts.saturating_add(1)), attempts.failures == 0)
             {
                 let context = CallContext::default();
                 pace.start(now);
                 match self.start(hook, &routing.host_name, claim, context.clone()) {
-                    Ok(thread) => (own.running, own.since) = (Some((thread, context)), now),
-                    Err(problem) => own.end(Err(problem), &mut pace),
+                    Ok(thread) => (attempts.running, attempts.since) = (Some((thread, context)), now),
+                    Err(problem) => attempts.end(Err(problem), &mut pace),
                 }
             }
-            self.attempts.extend(all.into_iter().map(|(claim, own)| ((claim.address, claim.generation), own)));
+            self.attempts.extend(all.into_iter().map(|(claim, attempts)| ((claim.address, claim.generation), attempts)));
             self.paces.insert(hook.clone(), pace);
         }
     }

@@ -112,7 +112,7 @@ fn victim_in(record: &str) -> Option<Victim> {
 /// The name of the process in a record `oom-kill:…,task=dd,pid=40,uid=0`, as plain text.
 fn program_in(record: &str) -> String {
     let name = record.rsplit_once(",pid=").and_then(|(head, _)| head.rsplit_once(",task="));
-    let plain = |own: char| if own.is_ascii_alphanumeric() || "-_.".contains(own) { own } else { '?' };
+    let plain = |candidate: char| if candidate.is_ascii_alphanumeric() || "-_.".contains(candidate) { candidate } else { '?' };
     name.map_or("a program".to_owned(), |(_, name)| {
         name.chars().map(plain).take(MAX_PROGRAM_CHARACTERS).collect()
     })

@@ -29,8 +29,8 @@ impl Service {
                 | RepositoryRequest::Replace { epoch_token, pool, .. },
             ) => (pool, epoch_token.server),
             Request::Repository(_, RepositoryRequest::Find { server, pool, .. }) => (pool, *server),
-            Request::Start(epoch_token, own) | Request::Reconfigure(epoch_token, own) | Request::TestBoot(epoch_token, own) => {
-                (&mut own.pool, epoch_token.server)
+            Request::Start(epoch_token, config) | Request::Reconfigure(epoch_token, config) | Request::TestBoot(epoch_token, config) => {
+                (&mut config.pool, epoch_token.server)
             }
             Request::Repository(_, RepositoryRequest::Upload { pool, manifest, .. }) => (pool, manifest.id),
             _ => return,
@@ -47,13 +47,13 @@ impl Service {
                 | ArchiveSession::ImportWithin(pool, ..)
                 | ArchiveSession::MoveIn(pool, ..),
             ) => {
-                wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|own| own.has(server)));
+                wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|shared| shared.has(server)));
                 pool
             }
             Download(_, Some((pool, _))) | Archive(ArchiveSession::Export(pool, _)) => pool,
             // These need only some room for a moment.
             Repository(_, RepositorySession::Download(pool, ..) | RepositorySession::Export(pool, _))
-                if self.pools.shared(pool).is_ok_and(|own| own.has(server)) =>
+                if self.pools.shared(pool).is_ok_and(|shared| shared.has(server)) =>
             {
                 pool
             }

@@ -32,7 +32,7 @@ impl Service {
             self.snapshot_unused(store.as_ref(), (server, point), other_id, context)?;
         }
         store.wipe(server).inspect(|()| manifests::remove(&store.home(), server, None))?;
-        let is_kept = store.snapshots(server)?.iter().any(|own| Some(own.point) == wanted.keep_as);
+        let is_kept = store.snapshots(server)?.iter().any(|snapshot| Some(snapshot.point) == wanted.keep_as);
         drop(store);
         pool.remove_if_empty(server, true).map(|()| is_kept)
     }

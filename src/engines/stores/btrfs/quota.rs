@@ -206,7 +206,7 @@ fn sum_of(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
     let limit_bytes = parts.first()?.limit_bytes.map(|_| limit);
     let least = limit.saturating_sub(used_bytes) / parts.len() as u64 / 2;
     let is_short =
-        |part: &Qgroup| part.limit_bytes.is_none_or(|own| own.saturating_sub(part.used_bytes) < least);
+        |part: &Qgroup| part.limit_bytes.is_none_or(|limit_byte| limit_byte.saturating_sub(part.used_bytes) < least);
     Some(Quota {
         server,
         used_bytes,

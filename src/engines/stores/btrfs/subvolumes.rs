@@ -63,7 +63,7 @@ pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
                 "cannot copy the subvolume {name} of the volume; give it a shorter path: {error}"
             ))
         })?;
-        let above = paths.iter().find(|(own, _)| *own == parent).map_or(Path::new(""), |(_, path)| path);
+        let above = paths.iter().find(|(path, _)| *path == parent).map_or(Path::new(""), |(_, path)| path);
         paths.push((id, above.join(inside).join(name)));
     }
     if !paths.is_empty()

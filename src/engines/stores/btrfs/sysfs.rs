@@ -34,7 +34,7 @@ impl Sysfs {
         let source = source.canonicalize().unwrap_or(source);
         let mut all = fs::read_dir("/sys/fs/btrfs").into_iter().flatten().flatten().map(|entry| entry.path());
         let found =
-            source.file_name().and_then(|name| all.find(|own| own.join("devices").join(name).exists()));
+            source.file_name().and_then(|name| all.find(|path| path.join("devices").join(name).exists()));
         found.map(Self).ok_or_else(|| failed(format!("/sys/fs/btrfs does not show {}", folder.display())))
     }
 

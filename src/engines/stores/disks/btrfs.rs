@@ -123,7 +123,7 @@ impl Disks for BtrfsDisks {
 
     fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         // A scrub reads what is committed, and outlives a service that was killed.
-        File::open(&self.folder).and_then(|own| Ok(rustix::fs::syncfs(own)?)).failed_to("sync the pool")?;
+        File::open(&self.folder).and_then(|file| Ok(rustix::fs::syncfs(file)?)).failed_to("sync the pool")?;
         let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
         let (layout, status) = (self.layout()?, || self.ask(&["scrub", "status", "-R"]));
         let copies = layout.condition().disks.len().min(2) as u64;

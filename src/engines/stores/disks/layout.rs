@@ -41,11 +41,11 @@ impl Layout {
                 .filter_map(|row| row.1.trim().parse::<u64>().ok())
                 .sum()
         };
-        let wrong = Vec::from_iter(devices.iter().map(|own| count(&own.disk.name, "corruption_errs")));
+        let wrong = Vec::from_iter(devices.iter().map(|device| count(&device.disk.name, "corruption_errs")));
         for (index, Device { disk, .. }) in devices.iter_mut().enumerate() {
             // A guest can cause wrong checksums with direct writes, but then in each copy.
-            let others = wrong.iter().enumerate().filter(|own| own.0 != index).map(|own| *own.1).max();
-            let own = wrong.get(index).filter(|own| others.is_some_and(|most| most < **own / 2));
+            let others = wrong.iter().enumerate().filter(|entry| entry.0 != index).map(|entry| *entry.1).max();
+            let own = wrong.get(index).filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
             disk.errors =
                 count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + own.unwrap_or(&0);
         }
@@ -64,35 +64,35 @@ impl Layout {
     /// The options of `btrfs balance` that mirror what lies on one disk.
     pub(super) fn conversions(&self) -> Vec<String> {
         let option = |(letter, kinds): (char, &[&'static str])| {
-            let profiles = || self.of(kinds).map(|own| own.profile.as_str());
+            let profiles = || self.of(kinds).map(|group| group.profile.as_str());
             let wanted =
-                profiles().find(|own| REDUNDANT.contains(own)).or(self.is_mirror.then_some("raid1"))?;
-            profiles().any(|own| !REDUNDANT.contains(&own)).then(|| format!("-{letter}convert={wanted},soft"))
+                profiles().find(|profile| REDUNDANT.contains(profile)).or(self.is_mirror.then_some("raid1"))?;
+            profiles().any(|profile| !REDUNDANT.contains(&profile)).then(|| format!("-{letter}convert={wanted},soft"))
         };
         [('d', &["Data"][..]), ('m', &["Metadata", "System"])].into_iter().filter_map(option).collect()
     }
 
     /// A pool that is simply full does not count, since a balance would gain nothing there.
     pub(super) fn lacks_metadata(&self) -> bool {
-        let chunk = (self.devices.iter().map(|own| own.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
-        let mut free = Vec::from_iter(self.devices.iter().map(|own| own.unallocated_bytes));
+        let chunk = (self.devices.iter().map(|device| device.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
+        let mut free = Vec::from_iter(self.devices.iter().map(|device| device.unallocated_bytes));
         free.sort_unstable_by(|one, other| other.cmp(one));
-        let is_mirrored = self.of(&["Metadata"]).any(|own| REDUNDANT.contains(&own.profile.as_str()));
+        let is_mirrored = self.of(&["Metadata"]).any(|group| REDUNDANT.contains(&group.profile.as_str()));
         let room = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
         let sum = |kind, field: fn(&Group) -> u64| self.of(&[kind]).map(field).sum::<u64>();
-        let slack = sum("Data", |own| own.total_bytes.saturating_sub(own.used_bytes));
-        let taken = sum("Metadata", |own| own.used_bytes) + sum("GlobalReserve", |own| own.total_bytes);
-        let is_tight = sum("Metadata", |own| own.total_bytes) / 100 * METADATA_PERCENT < taken;
+        let slack = sum("Data", |group| group.total_bytes.saturating_sub(group.used_bytes));
+        let taken = sum("Metadata", |group| group.used_bytes) + sum("GlobalReserve", |group| group.total_bytes);
+        let is_tight = sum("Metadata", |group| group.total_bytes) / 100 * METADATA_PERCENT < taken;
         is_tight && room < chunk && 2 * chunk <= slack
     }
 
     /// The bytes that one disk of a mirror holds.
     pub(super) fn used_bytes(&self) -> u64 {
-        self.groups.iter().map(|own| own.used_bytes).sum()
+        self.groups.iter().map(|group| group.used_bytes).sum()
     }
 
     fn of(&self, kinds: &[&str]) -> impl Iterator<Item = &Group> {
-        self.groups.iter().filter(|own| kinds.contains(&own.kind.as_str()))
+        self.groups.iter().filter(|group| kinds.contains(&group.kind.as_str()))
     }
 }
 

@@ -119,7 +119,7 @@ mod tests {
 
 errors: No known data errors";
         let shown =
-            Vec::from_iter(disks_in(status).into_iter().map(|own| (own.id, own.name.is_some(), own.errors)));
+            Vec::from_iter(disks_in(status).into_iter().map(|disk| (disk.id, disk.name.is_some(), disk.errors)));
         assert_eq!(shown, [("sdb".to_owned(), true, 1_025), ("8412".to_owned(), false, 0)]);
     }
 }

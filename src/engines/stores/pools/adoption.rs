@@ -42,10 +42,10 @@ impl Pools {
         };
         let mut all = held(&self.records).clone();
         match all.iter().find(|other| other.name == name || self.backing(other).location() == location) {
-            Some(own) if own.name != name => {
-                return Err(invalid(format!("that is this host's pool {} already", own.name)));
+            Some(other_record) if other_record.name != name => {
+                return Err(invalid(format!("that is this host's pool {} already", other_record.name)));
             }
-            Some(own) if own.is_made && self.backing(own).location() == location => return Ok(()),
+            Some(other_record) if other_record.is_made && self.backing(other_record).location() == location => return Ok(()),
             Some(_) => {
                 let taken = FailureSentence::PoolExists.with(&[&name]);
                 return Err(invalid(format!("{taken}; give another name with `--name`")));
@@ -71,9 +71,9 @@ impl Pools {
             .ok()
             .and_then(|rest| rest.iter().next())
         {
-            Some(own) if own == backing.record.name.as_str() => drop(taken.pop()),
-            Some(own) => {
-                return Err(invalid(FailureSentence::PoolKeepsName.with(&[&own.display()])));
+            Some(str) if str == backing.record.name.as_str() => drop(taken.pop()),
+            Some(str) => {
+                return Err(invalid(FailureSentence::PoolKeepsName.with(&[&str.display()])));
             }
             // The links of an interrupted attempt lead to the same file.
             None if backing.location() == location && matches!(backing.record.backing, PoolSite::Loop(_)) => {}

@@ -58,7 +58,7 @@ fn of_server(
             let newest = store
                 .snapshots(server)?
                 .into_iter()
-                .map(|own| own.point)
+                .map(|snapshot| snapshot.point)
                 .max_by_key(|point| store.made_at(server, *point).ok());
             newest.map_or(Ok(()), |point| store.read_snapshot(server, point, &search))?;
         }

@@ -81,7 +81,7 @@ impl History {
     fn maintenance_work(&self, condition: &Condition, now: SystemTime) -> Option<MaintenanceWork> {
         let is_older = |at: Option<SystemTime>, age| {
             at.is_none_or(|at| {
-                now.duration_since(at).map_or_else(|ahead| age <= ahead.duration(), |own| age <= own)
+                now.duration_since(at).map_or_else(|ahead| age <= ahead.duration(), |duration| age <= duration)
             })
         };
         let needs_repair = self.errors < condition.errors() && is_older(self.scrubbed_at, REPAIR_INTERVAL);
@@ -92,7 +92,7 @@ impl History {
             (condition.is_unmirrored, MaintenanceWork::Balance),
             (needs_repair || is_due || (self.is_unproven && condition.worst().is_none()), MaintenanceWork::Scrub),
         ];
-        by_urgency.into_iter().find(|own| own.0 && !condition.has_missing_disk()).map(|own| own.1)
+        by_urgency.into_iter().find(|entry| entry.0 && !condition.has_missing_disk()).map(|entry| entry.1)
     }
 }
 
@@ -143,12 +143,12 @@ impl Pools {
     fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
         let (location, known) = (self.backing(record).location(), self.finished_records());
         let mut all = held(&self.maintenance.histories);
-        let before = all.get(&record.name).filter(|own| own.location == location).cloned();
+        let before = all.get(&record.name).filter(|history| history.location == location).cloned();
         let new = || History { location, since: Some(SystemTime::now()), ..History::default() };
         let mut history = before.clone().unwrap_or_else(new);
         change(&mut history);
         if before.as_ref() != Some(&history) {
-            all.retain(|name, _| known.iter().any(|own| own.name == *name));
+            all.retain(|name, _| known.iter().any(|other_record| other_record.name == *name));
             all.insert(record.name.clone(), history.clone());
             if let Err(problem) = records::write(&self.maintenance.path, &*all) {
                 tracing::warn!("{problem}");
@@ -160,7 +160,7 @@ impl Pools {
     fn read_condition(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
         let (condition, known) = (disks.condition()?, self.remember(record, |_| {}));
         // While a disk misses writes, the others' last commit is noted again and again.
-        let is_current = known.mirror.as_ref().is_some_and(|own| own.has(condition.disks.len()));
+        let is_current = known.mirror.as_ref().is_some_and(|mirror| mirror.has(condition.disks.len()));
         let mirror = if is_current && condition.worst().is_none() {
             known.mirror
         } else {
@@ -344,8 +344,8 @@ impl Pools {
     pub(crate) fn mount_degraded(&self, name: &str) {
         let Ok(record) = self.record_of(name) else { return };
         let location = self.backing(&record).location();
-        let known = held(&self.maintenance.histories).get(name).filter(|own| own.location == location).cloned();
-        match known.and_then(|own| own.mirror).map(|mirror| mirror.mount_degraded()) {
+        let known = held(&self.maintenance.histories).get(name).filter(|history| history.location == location).cloned();
+        match known.and_then(|history| history.mirror).map(|mirror| mirror.mount_degraded()) {
             Some(Ok(true)) => tracing::warn!(pool = name, "has mounted a mirror without one of its disks"),
             Some(Err(problem)) => {
                 tracing::warn!(pool = name, "cannot mount a mirror that lacks a disk: {problem}")

@@ -24,8 +24,8 @@ impl Pools {
     pub fn make_shared(&self, name: &str, access: &CephPool, key: &Password) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         let (own, others): (Vec<_>, Vec<_>) =
-            held(&self.records).iter().cloned().partition(|own| own.name == name);
-        if own.iter().any(|own| own.kind != StoreKind::Rbd) {
+            held(&self.records).iter().cloned().partition(|record| record.name == name);
+        if own.iter().any(|record| record.kind != StoreKind::Rbd) {
             return Err(invalid(FailureSentence::PoolExists.with(&[&name])));
         }
         let record = Record {
@@ -52,7 +52,7 @@ impl Pools {
     }
 
     pub(crate) fn is_shared(&self, name: &str) -> bool {
-        held(&self.records).iter().any(|own| own.kind == StoreKind::Rbd && own.name == name)
+        held(&self.records).iter().any(|record| record.kind == StoreKind::Rbd && record.name == name)
     }
 
     /// The shared pool of this name.
@@ -96,7 +96,7 @@ impl Pools {
         }
         files::remove(&self.folder.join("pools").join(name))?;
         held(&self.shared).remove(name);
-        let others = held(&self.records).iter().filter(|own| own.name != name).cloned().collect();
+        let others = held(&self.records).iter().filter(|record| record.name != name).cloned().collect();
         self.save(others)
     }
 

@@ -94,14 +94,14 @@ impl Disk {
     }
 
     pub(super) fn shares_layer_with(&self, other: &Self) -> bool {
-        self.layers.iter().any(|own| other.layers.iter().any(|its| its.found.ino() == own.found.ino()))
+        self.layers.iter().any(|layer| other.layers.iter().any(|its| its.found.ino() == layer.found.ino()))
     }
 
     /// The ranges in which this disk may differ from `base`, or from an empty one.
     pub(super) fn differences(&self, base: Option<&Self>) -> Vec<Extent<()>> {
         let lists = (&self.extents[..], base.map_or(&[][..], |base| &base.extents));
-        let differs = |own, its| self.inode(own) != base.and_then(|base| base.inode(its));
-        extents::combine(lists, self.length, |own, its| differs(own, its).then_some(()))
+        let differs = |candidate, its| self.inode(candidate) != base.and_then(|base| base.inode(its));
+        extents::combine(lists, self.length, |candidate, its| differs(candidate, its).then_some(()))
     }
 
     /// Fills `block` from this offset on. Holes, and all beyond the end, are zeros.
@@ -109,7 +109,7 @@ impl Disk {
         block.fill(0);
         let end = offset + block.len() as u64;
         for (range, layer) in
-            extents::from(&self.extents, offset).iter().take_while(|(own, _)| own.start < end)
+            extents::from(&self.extents, offset).iter().take_while(|(other_range, _)| other_range.start < end)
         {
             let (start, end) = (range.start.max(offset), range.end.min(end));
             let part = block.get_mut((start - offset) as usize..(end - offset) as usize);
@@ -178,7 +178,7 @@ impl Disk {
     /// The layers that a later disk links to. One that is more than half outdated is given up, if
     /// the pool has room for its rest. So a snapshot holds at most twice its data.
     fn layers_to_keep(&self, mut room: u64) -> Vec<usize> {
-        let used = |layer| extents::bytes(self.extents.iter().filter(|(_, own)| *own == layer));
+        let used = |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
         let sizes =
             self.layers.iter().enumerate().map(|(number, layer)| (used(number), number, &layer.found));
         let mut sizes = Vec::from_iter(sizes);

@@ -73,13 +73,13 @@ impl Claims<'_> {
 
     /// Whether another host has claimed the server in this epoch or a later one.
     pub(super) fn is_taken(&self, entries: &Entries, epoch: Epoch) -> bool {
-        let is_later = |entry: &Entry| matches!(entry, Entry::Claim(own) if epoch <= *own);
+        let is_later = |entry: &Entry| matches!(entry, Entry::Claim(other_epoch) if epoch <= *other_epoch);
         entries.0.iter().any(|(host, entry)| *host != self.ceph.host && is_later(entry))
     }
 
     /// Whether this host has a client of an image that no host has fenced.
     pub(super) fn has_client(&self, entries: &Entries, image: &str) -> bool {
-        let is_client = |entry: &Entry| matches!(entry, Entry::Client(own, _) if own == image);
+        let is_client = |entry: &Entry| matches!(entry, Entry::Client(candidate, _) if candidate == image);
         entries.0.iter().any(|(host, entry)| *host == self.ceph.host && is_client(entry))
     }
 
@@ -169,8 +169,8 @@ impl Claims<'_> {
     /// since its lock would hold up the next one.
     pub(super) fn forget_own(&self, image: &str) -> Result<(), Problem> {
         for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
-            if let Entry::Client(own, client) = entry
-                && own == image
+            if let Entry::Client(candidate, client) = entry
+                && candidate == image
             {
                 let is_left = self.ceph.locks(image)?.iter().any(|lock| lock.address == *client)
                     || self.ceph.watchers(image)?.contains(client);
@@ -231,10 +231,10 @@ fn entry_of(key: &str) -> Option<(String, Entry)> {
     };
     let (host, entry) = match Vec::from_iter(key.split(' ')).as_slice() {
         ["claim", host, epoch] => (*host, Entry::Claim(Epoch::new(epoch.parse().ok()?))),
-        ["client", host, image, own] if image.starts_with("palisade-") => {
-            (*host, Entry::Client((*image).to_owned(), client(own)?))
+        ["client", host, image, candidate] if image.starts_with("palisade-") => {
+            (*host, Entry::Client((*image).to_owned(), client(candidate)?))
         }
-        ["fenced", host, own] => (*host, Entry::Fenced(client(own)?)),
+        ["fenced", host, candidate] => (*host, Entry::Fenced(client(candidate)?)),
         _ => return None,
     };
     Some((host.to_owned(), entry))

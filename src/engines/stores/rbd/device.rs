@@ -98,8 +98,8 @@ impl Device<'_> {
 
     /// Whether the file system is mounted and can never write again, as after a fence.
     pub(super) fn is_dead(&self) -> bool {
-        self.mounted().is_some_and(|own| {
-            own.is_read_only || (own.device.starts_with("/dev/loop") && self.daemon().is_none())
+        self.mounted().is_some_and(|mounted| {
+            mounted.is_read_only || (mounted.device.starts_with("/dev/loop") && self.daemon().is_none())
         })
     }
 
@@ -156,9 +156,9 @@ impl Device<'_> {
         files::make_folder(&mount_point)?;
         let options = format!("{MOUNT_OPTIONS}{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
         run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&mount_point))?;
-        if let Some(own) = self.mounted().filter(|_| !*HAS_KERNEL_RBD) {
+        if let Some(mounted) = self.mounted().filter(|_| !*HAS_KERNEL_RBD) {
             let _else_read_data_is_cached_twice =
-                run(command("losetup").args(["--direct-io=on", &own.device]));
+                run(command("losetup").args(["--direct-io=on", &mounted.device]));
         }
         run(command("btrfs").args(["filesystem", "resize", "max"]).arg(mount_point))
     }
@@ -193,7 +193,7 @@ impl Device<'_> {
         for number in files::names(Path::new(KERNEL_DEVICES)).unwrap_or_default() {
             let has = |(name, value): (&str, &String)| {
                 fs::read_to_string(format!("{KERNEL_DEVICES}/{number}/{name}"))
-                    .is_ok_and(|own| own.trim() == value)
+                    .is_ok_and(|candidate| candidate.trim() == value)
             };
             if [("name", &self.image), ("pool", &self.ceph.access.pool), ("cluster_fsid", &self.ceph.fsid)]
                 .into_iter()

@@ -37,14 +37,14 @@ impl CephDisk {
             Some((id(folder)?, folder.parent().filter(|pool| pool.join(SETTINGS_FILE).exists())?.to_owned()))
         };
         let found = volume.ancestors().skip(1).find_map(in_pool);
-        let Some((server, pool)) = found.filter(|(server, _)| id(volume).is_none_or(|own| own == *server)) else {
+        let Some((server, pool)) = found.filter(|(server, _)| id(volume).is_none_or(|server_id| server_id == *server)) else {
             return Ok(None);
         };
         let epoch = match volume.ends_with(ARRIVED) {
             true => records::read(&volume.with_extension("json"))?,
             false => match records::read::<Record>(&pool.join(server.to_string()).join(RECORD_FILE))? {
                 Some(record) if record.is_restore_test => return Ok(None),
-                record => record.map(|own| own.epoch),
+                record => record.map(|record| record.epoch),
             },
         };
         Ok(Some(Self { ceph: Ceph::open(&pool)?, server, epoch: epoch.unwrap_or_default() }))

@@ -92,7 +92,7 @@ impl SharedPool {
             let counts = std::fs::read_to_string(format!("/sys/block/{name}/stat")).ok()?;
             let (completed, is_busy) = requests_in(&counts)?;
             let since =
-                before.get(&name).filter(|own| own.0 == completed).map_or_else(Instant::now, |own| own.1);
+                before.get(&name).filter(|entry| entry.0 == completed).map_or_else(Instant::now, |entry| entry.1);
             is_busy.then_some((name, (completed, since)))
         }));
         let is_stuck = waiting.values().any(|(_, since)| STALL < since.elapsed());
@@ -171,7 +171,7 @@ impl SharedPool {
                 break;
             };
             let value = value.trim();
-            if value.parse::<u32>().map_or(value != wanted, |own| wanted.parse().ok() < Some(own)) {
+            if value.parse::<u32>().map_or(value != wanted, |other_value| wanted.parse().ok() < Some(other_value)) {
                 let what = format!("{name} is {value}, so a dead disk stalls calls for longer than needed");
                 add(&what, &format!("ceph config set global {name} {wanted}"));
             }

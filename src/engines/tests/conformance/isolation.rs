@@ -126,10 +126,10 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
 fn the_ports_of_the_host_are_closed(host: &Host) {
     host.run("ip address add fe80::7/64 dev br9 nodad");
     let nic = host.shell(1, "cat /sys/class/net/eth0/ifindex");
-    for own in ["10.9.0.254", "192.0.2.7", "fd09::fe", &format!("fe80::7%{}", nic.trim())] {
-        is_open(host, (1, HOST), address(own, 5_060));
-        is_closed(host, (1, HOST), address(own, PEERS));
-        is_closed(host, (1, HOST), address(own, CONSOLE));
+    for candidate in ["10.9.0.254", "192.0.2.7", "fd09::fe", &format!("fe80::7%{}", nic.trim())] {
+        is_open(host, (1, HOST), address(candidate, 5_060));
+        is_closed(host, (1, HOST), address(candidate, PEERS));
+        is_closed(host, (1, HOST), address(candidate, CONSOLE));
     }
     is_open(host, (2, HOST), address("10.8.0.254", CONSOLE));
     is_closed(host, (2, HOST), address("10.8.0.254", PEERS));

@@ -394,7 +394,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
 
     host.start_engine_service(&[]);
-    let is_fenced = |epoch| watch(&host, Some(epoch)).watch_statuses.iter().any(|own| own.is_fenced);
+    let is_fenced = |epoch| watch(&host, Some(epoch)).watch_statuses.iter().any(|message| message.is_fenced);
     wait_until("the claims of a cancelled takeover are over", || is_fenced(0));
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
     wait_until("the claims have lasted", || is_fenced(1));
@@ -427,7 +427,7 @@ fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     host.kill_service();
     host.start_engine_service(&[]);
     wait_until("it starts by itself", || !host.running().is_empty());
-    assert_eq!(Vec::from_iter(host.running().iter().map(|own| own.server)), [server(1)]);
+    assert_eq!(Vec::from_iter(host.running().iter().map(|running| running.server)), [server(1)]);
     host.ok(EngineRequest::Alone(AloneRequest::Run { with_copies: false, is_trial: false }));
     wait_until("a person has started the other", || host.reaches("10.9.0.2"));
 }

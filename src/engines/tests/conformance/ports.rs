@@ -103,7 +103,7 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
 
     // The filter follows a new MAC address, which a reboot takes away for a moment.
     host.ok(EngineRequest::SetMac(epoch_token(1), mac(7)));
-    definition.nic.iter_mut().chain(&mut definition.more_addresses).for_each(|own| own.mac = mac(7));
+    definition.nic.iter_mut().chain(&mut definition.more_addresses).for_each(|config| config.mac = mac(7));
     wait_until("the new MAC address works", || host.reaches("10.9.0.1") && host.reaches("fd09::1"));
     assert_eq!(filtered(&host, 1), [Filtered::Address(FOREIGN.parse().unwrap())]);
     reboot(&host);

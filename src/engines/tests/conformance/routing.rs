@@ -185,7 +185,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     renew(&host, HOUR, &[1]);
     host.ok(EngineRequest::Start(epoch_token(1), RunConfig { nic, ..host.definition(1) }));
     wait_until("the hook succeeds", || {
-        route(&host, &routing).results.iter().any(|own| own.problem.is_none())
+        route(&host, &routing).results.iter().any(|result| result.problem.is_none())
     });
     assert_eq!(fs::read_to_string(hook.with_file_name("runs")).unwrap(), "203.0.113.0 h1 pbx1\n".repeat(2));
     wait_until("the server is reached", || is_announced(&host) && host.reaches("203.0.113.0"));

@@ -52,8 +52,8 @@ pub(crate) fn a_machine_s_peers_are_woken(host: &Host, definition: &RunConfig) {
         host.run(&format!("nft add rule bridge woken acks {from} tcp sport 5999 tcp flags ack counter"));
     }
     wait_until("both ACKs have passed the machine's filter", || {
-        for own in definition.addresses() {
-            host.ok(wake(definition, (own.address.addr(), 5_999).into(), (own.gateway, 40_000).into()));
+        for config in definition.addresses() {
+            host.ok(wake(definition, (config.address.addr(), 5_999).into(), (config.gateway, 40_000).into()));
         }
         !host.run("nft list table bridge woken").contains("packets 0 ")
     });

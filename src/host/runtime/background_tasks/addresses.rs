@@ -71,13 +71,13 @@ impl AddressReporter {
             None => !row.addresses.contains(&main.ip()) && is_here(&main.ip()),
         };
         let named = Vec::from_iter(self.own.addresses());
-        let gone = row.addresses.iter().filter(|own| !is_here(own) && !named.contains(own));
-        self.missing = gone.map(|own| (*own, self.missing.get(own).copied().unwrap_or(now))).collect();
-        let stays = |own: &&IpAddr| self.missing.get(own).is_none_or(|at| !has_moved && now < *at + ABSENCE);
+        let gone = row.addresses.iter().filter(|address| !is_here(address) && !named.contains(address));
+        self.missing = gone.map(|address| (*address, self.missing.get(address).copied().unwrap_or(now))).collect();
+        let stays = |address: &&IpAddr| self.missing.get(address).is_none_or(|at| !has_moved && now < *at + ABSENCE);
         let addresses = BTreeSet::from_iter(
             (row.addresses.iter().filter(stays))
-                .chain(named.iter().filter(|own| is_here(own) || (has_moved && **own == main.ip())))
-                .chain(present.iter().filter(|own| is_public(**own)))
+                .chain(named.iter().filter(|address| is_here(address) || (has_moved && **address == main.ip())))
+                .chain(present.iter().filter(|address| is_public(**address)))
                 .copied(),
         );
         let is_due = has_moved || addresses != row.addresses.iter().copied().collect();

@@ -115,7 +115,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
             (
                 AlertKind::NoReports,
                 own.as_ref()
-                    .and_then(|own| silence_warning(own, now.monotonic, now.wall))
+                    .and_then(|status| silence_warning(status, now.monotonic, now.wall))
                     .map(without_remedy),
             ),
         ]

@@ -115,6 +115,6 @@ fn passes_of(
         ranges.iter().map(|range| (range.first, range.last)).collect()
     };
     sensors::customers::CustomerPasses::new(
-        rules.into_iter().map(|own| (ends(own.systems), ends(own.allowed), own.unblocked)),
+        rules.into_iter().map(|customer_rules| (ends(customer_rules.systems), ends(customer_rules.allowed), customer_rules.unblocked)),
     )
 }

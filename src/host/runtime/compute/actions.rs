@@ -171,7 +171,7 @@ fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls 
     let (addresses, is_telephone_system) = {
         let compute = &engines.host.views().compute;
         let Some(server) = compute.server(id) else { return Calls::None };
-        let addresses: Vec<IpAddr> = server.profile.addresses().map(|own| own.address).collect();
+        let addresses: Vec<IpAddr> = server.profile.addresses().map(|address| address.address).collect();
         (addresses, compute.required_check(server).is_some())
     };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
@@ -321,7 +321,7 @@ async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Res
 /// Without it, phones on TCP only come back later, so the start or the stop goes on.
 async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_request: &EngineRequest) {
     let ports = |server: &Server| {
-        let addresses = Vec::from_iter(server.profile.addresses().map(|own| own.address));
+        let addresses = Vec::from_iter(server.profile.addresses().map(|address| address.address));
         engines.sensors.get().map(|sensors| sensors.connected_ports(&addresses)).unwrap_or_default()
     };
     let request = resets::before(&engines.host.views().compute, (planned, engine_request), ports);

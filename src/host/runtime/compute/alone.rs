@@ -51,22 +51,22 @@ impl AloneTask {
         let (this, heard) = (self.engines.local_host_id(), self.engines.hosts_heard_within(HEARD_WITHIN).0);
         let compute = &self.engines.host.views().compute;
         compute.host(this)?;
-        let is_settled = |own: &&Startable| alone::report(compute, this, own).is_none();
-        let settled = self.borrowed.iter().filter(is_settled).map(|own| own.epoch_token.server).collect();
+        let is_settled = |startable: &&Startable| alone::report(compute, this, startable).is_none();
+        let settled = self.borrowed.iter().filter(is_settled).map(|startable| startable.epoch_token.server).collect();
         if self.sent.as_ref().is_some_and(|(revision, _)| *revision == compute.revision()) {
             return Some((AloneRequest::Prepare { changed: Vec::new(), all: None, heard, settled }, None));
         }
         let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
         let wanted = if is_removed { Vec::new() } else { alone::startable(compute, this) };
-        let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.epoch_token.server);
-        let all = Some(wanted.iter().map(|own| own.epoch_token.server).collect());
+        let known = |startable: &Startable| self.sent.as_ref()?.1.get(&startable.epoch_token.server);
+        let all = Some(wanted.iter().map(|startable| startable.epoch_token.server).collect());
         let (mut kept, mut changed): (Vec<_>, Vec<_>) =
-            wanted.into_iter().partition(|own| known(own) == Some(own));
+            wanted.into_iter().partition(|startable| known(startable) == Some(startable));
         // The rest follows in the next round, since no state has this revision.
         let revision = if changed.len() <= MAX_CHANGED { compute.revision() } else { u64::MAX };
         changed.truncate(MAX_CHANGED);
         kept.extend(changed.iter().cloned());
-        let list = kept.into_iter().map(|own| (own.epoch_token.server, own)).collect();
+        let list = kept.into_iter().map(|startable| (startable.epoch_token.server, startable)).collect();
         Some((AloneRequest::Prepare { changed, all, heard, settled }, Some((revision, list))))
     }
 
@@ -84,7 +84,7 @@ impl AloneTask {
         }
         let reports = {
             let (compute, this) = (&self.engines.host.views().compute, self.engines.local_host_id());
-            Vec::from_iter(self.borrowed.iter().filter_map(|own| alone::report(compute, this, own)))
+            Vec::from_iter(self.borrowed.iter().filter_map(|startable| alone::report(compute, this, startable)))
         };
         join_all(reports.into_iter().map(|report| self.engines.report(report))).await;
         Ok(())

@@ -170,7 +170,7 @@ impl EngineHost {
     pub(super) async fn check_health(&self, server: ServerId, probe: Option<HealthProbe>) -> HealthCheckResult {
         let Some(probe) = probe else { return HealthCheckResult::Unknown };
         match self.query(EngineRequest::CheckHealth(vec![HealthCheck { server, probe }])).await {
-            Ok(EngineResponse::HealthCheckResults(replies)) => replies.first().map_or(HealthCheckResult::Unknown, |(_, own)| *own),
+            Ok(EngineResponse::HealthCheckResults(replies)) => replies.first().map_or(HealthCheckResult::Unknown, |(_, result)| *result),
             Ok(_) | Err(_) => HealthCheckResult::Unknown,
         }
     }

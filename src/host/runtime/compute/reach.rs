@@ -42,7 +42,7 @@ impl EngineHost {
         let limit = if task.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { server.boot_limit() };
         Some(Moved {
             server: server.id,
-            addresses: server.profile.addresses().map(|own| own.address).collect(),
+            addresses: server.profile.addresses().map(|address| address.address).collect(),
             check: health_probe_of(compute, server, compute.required_check(server)?)?,
             gateway: gateway_probe(compute, server),
             is_live: task.is_live(),
@@ -99,7 +99,7 @@ impl EngineHost {
         let Ok(EngineResponse::Liveness(liveness)) = self.query(EngineRequest::Liveness).await else {
             return false;
         };
-        !liveness.servers.iter().any(|own| own.server == server && own.run_millis.is_some())
+        !liveness.servers.iter().any(|liveness| liveness.server == server && liveness.run_millis.is_some())
     }
 
     /// Whether the sensors have seen a server answer a request since then.

@@ -106,7 +106,7 @@ impl BackgroundTask for ReconcilerTask {
         self.running.retain(|_, action| !action.is_finished());
         effects.into_iter().for_each(|effect| self.execute(effect));
         let is_at_step =
-            |task| self.running.keys().any(|name| matches!(name, ActionKey::Step(own, ..) if *own == task));
+            |task| self.running.keys().any(|name| matches!(name, ActionKey::Step(task_id, ..) if *task_id == task));
         self.engines.progress().retain(|task, _| is_at_step(*task));
         // The pause limits the runs while the log advances thousands of times a second. A result
         // does not wait for it.

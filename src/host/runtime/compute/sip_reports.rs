@@ -58,7 +58,7 @@ impl SipReportTask {
         let addresses: Vec<IpAddr> = {
             let views = self.engines.host.views();
             let Some(server) = views.compute.server(server_id) else { return };
-            server.profile.addresses().map(|own| own.address).collect()
+            server.profile.addresses().map(|address| address.address).collect()
         };
         if datagram.is_empty() {
             self.sensors.coverage_hints().note_reporting_server(&addresses, self.engines.host.clocks.now().wall);

@@ -18,10 +18,10 @@ impl EngineHost {
     /// The other hosts whose last ping is younger than this, and the rest.
     pub(super) fn hosts_heard_within(&self, limit: Duration) -> (Vec<HostId>, Vec<HostId>) {
         let overview = self.host.overview();
-        let others = overview.iter().flat_map(|own| &own.hosts).filter(|own| own.host != self.local_host_id());
+        let others = overview.iter().flat_map(|overview| &overview.hosts).filter(|overview| overview.host != self.local_host_id());
         let (heard, rest): (Vec<_>, Vec<_>) =
-            others.partition(|own| own.last_heard.is_some_and(|age| age < limit));
-        [heard, rest].map(|all| all.into_iter().map(|own| own.host).collect()).into()
+            others.partition(|overview| overview.last_heard.is_some_and(|age| age < limit));
+        [heard, rest].map(|all| all.into_iter().map(|overview| overview.host).collect()).into()
     }
 
     /// The servers of an answer; none if the host does not give one in time.
@@ -40,7 +40,7 @@ impl EngineHost {
     /// The servers of other hosts that a person has started here.
     pub(super) async fn borrowed_servers(&self) -> Vec<ServerId> {
         match self.query(EngineRequest::Alone(AloneRequest::Borrowed)).await {
-            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|own| own.epoch_token.server).collect(),
+            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|startable| startable.epoch_token.server).collect(),
             Ok(_) | Err(_) => Vec::new(),
         }
     }

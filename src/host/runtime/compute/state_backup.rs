@@ -43,7 +43,7 @@ impl StateBackupTask {
                 && !compute.is_repository_busy(name)
         };
         let due =
-            compute.repositories().filter(|(name, own)| own.state_overdue(now).is_some() && is_ready(name));
+            compute.repositories().filter(|(name, repository)| repository.state_overdue(now).is_some() && is_ready(name));
         due.map(|(name, _)| name.clone()).collect()
     }
 
@@ -53,7 +53,7 @@ impl StateBackupTask {
         host.confirm().await.context("the cluster has no leader now")?;
         let wanted = {
             let views = host.views();
-            let repositories = views.compute.repositories().map(|(_, own)| own.repository.secrets.key);
+            let repositories = views.compute.repositories().map(|(_, repository)| repository.repository.secrets.key);
             let others = repositories.chain(views.compute.acme().map(|account| account.key.key));
             let urls = projections::decide::keys_of_urls(views.settings.current(), &views.feeds);
             &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &others.chain(urls).collect()
@@ -65,7 +65,7 @@ impl StateBackupTask {
     async fn store(&self, dataset: &str, bytes: &[u8]) -> Result<(), Problem> {
         let access = self.engines.access_to(dataset).await?;
         let keeps_all =
-            self.engines.host.views().compute.repository(dataset).is_some_and(|own| own.keeps_all());
+            self.engines.host.views().compute.repository(dataset).is_some_and(|repository| repository.keeps_all());
         let store = if keeps_all { RepositorySession::AppendState } else { RepositorySession::StoreState };
         let request = SessionRequest::Repository(access, store);
         let mut session = self.engines.open_session_at(self.engines.local_host_id(), request).await?;

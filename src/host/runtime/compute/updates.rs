@@ -65,7 +65,7 @@ impl EngineHost {
             let server = compute.server(task.server()?)?;
             Some(Update {
                 server: server.id,
-                addresses: server.profile.addresses().map(|own| own.address).collect(),
+                addresses: server.profile.addresses().map(|address| address.address).collect(),
                 probe: compute.required_check(server).and_then(|check| health_probe_of(compute, server, check)),
                 boot_limit: server.boot_limit(),
                 command: compute.update_of(task)?.clone(),
@@ -147,7 +147,7 @@ impl EngineHost {
 
     async fn seal_output(&self, output: Vec<u8>) -> Option<Sealed> {
         let sealed =
-            self.secrets.seal(Some(output).filter(|own| !own.is_empty())?, UPDATE_OUTPUT.to_owned()).await;
+            self.secrets.seal(Some(output).filter(|items| !items.is_empty())?, UPDATE_OUTPUT.to_owned()).await;
         sealed.inspect_err(|error| tracing::warn!("cannot keep the output of an update: {error}")).ok()
     }
 

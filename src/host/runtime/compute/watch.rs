@@ -65,7 +65,7 @@ impl WatchTask {
         let compute = &self.engines.host.views().compute;
         compute.host(self.engines.local_host_id())?;
         let (last, sent_at, _) = &self.sent;
-        let is_busy = last.watched.iter().any(|own| own.mode != WatchMode::Replace);
+        let is_busy = last.watched.iter().any(|server| server.mode != WatchMode::Replace);
         let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
         let seen = (compute.revision(), unheard);
         (is_due || seen != self.seen).then_some(())?;

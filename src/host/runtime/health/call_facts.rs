@@ -21,7 +21,7 @@ pub(super) fn of_system(
     let (mut recordings, now) = (records.recordings(), blocks.host.clocks.system());
     let Some(own) = recordings.systems.get_mut(&system) else { return Default::default() };
     service.failing_accounts =
-        own.ledger.accounts.failing(now).iter().map(|own| u32::from(!own.stranger)).sum();
+        own.ledger.accounts.failing(now).iter().map(|account| u32::from(!account.stranger)).sum();
     if !RecordingSettings::of(blocks.views, system).is_some_and(|settings| settings.keeps_calls()) {
         return Default::default();
     }

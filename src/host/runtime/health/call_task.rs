@@ -69,7 +69,7 @@ impl BackgroundTask for CallTask {
         if self.next_reading <= now {
             step.audio = self.audio(&step).await;
             self.sensors.gaps.note_audio(with_addresses(&step));
-            let streams = u32::try_from(step.audio.iter().map(|own| own.streams.len()).sum::<usize>())
+            let streams = u32::try_from(step.audio.iter().map(|audio| audio.streams.len()).sum::<usize>())
                 .unwrap_or(u32::MAX);
             self.next_reading = now + (STEP * streams / STREAMS_OF_A_SECOND).min(LONGEST_PAUSE);
         }
@@ -201,7 +201,7 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
     views
         .compute
         .servers_with_address()
-        .all(|(own, _)| own != address)
+        .all(|(other_address, _)| other_address != address)
         .then_some(RecordedSystem::Named(narrowest))
 }
 

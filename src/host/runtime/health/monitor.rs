@@ -245,8 +245,8 @@ impl ServiceMonitor {
     fn poll_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, poll: &mut PollOutcome) {
         let HealthSample { server, log_since, liveness, now } = sample;
         let (compute, addresses, about) = (&blocks.views.compute, addresses_of(server), AlertTarget::server(server));
-        let own = liveness.and_then(|liveness| liveness.servers.iter().find(|own| own.server == server.id));
-        let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
+        let own = liveness.and_then(|liveness| liveness.servers.iter().find(|server_liveness| server_liveness.server == server.id));
+        let run = own.and_then(|server_liveness| server_liveness.run_millis).map(Duration::from_millis);
         let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, own);
         let summary = self.summary(blocks, &about, &addresses);
         let watched = self.servers.entry(server.id).or_default();
@@ -278,25 +278,25 @@ impl ServiceMonitor {
         };
         let back = summary.back.clone();
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
-        service.pbx = own.and_then(|own| own.pbx.clone());
+        service.pbx = own.and_then(|liveness| liveness.pbx.clone());
         service.reach = watched.watch.reach(now.monotonic).filter(|_| is_in_service);
         let system = RecordedSystem::Server(server.id);
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         phones.back =
             PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.phone_states().awaits(server.id)));
         let (endings, gauges) =
-            (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
+            (own.and_then(|liveness| endings(liveness, now.wall)), own.map(|liveness| liveness.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
         poll.reports.extend(restarts.then_some(Report::Silent(server.id, log_since)));
         poll.facts.servers.push(ServerFacts {
             id: server.id,
             condition,
-            pause: own.and_then(|own| own.pause),
+            pause: own.and_then(|liveness| liveness.pause),
             last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
             is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
             gauges,
-            memory_kills: own.and_then(|own| own.memory_kills.clone()),
+            memory_kills: own.and_then(|liveness| liveness.memory_kills.clone()),
             audio,
             phones,
         });
@@ -319,7 +319,7 @@ impl ServiceMonitor {
         run: Duration,
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
-        let connection = liveness?.servers.iter().find(|own| own.server == server.id)?.gauges.connection;
+        let connection = liveness?.servers.iter().find(|server_liveness| server_liveness.server == server.id)?.gauges.connection;
         let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&server.id)?);
         let log_now = blocks.views.log_time(now.wall);
         let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
@@ -355,7 +355,7 @@ impl ServiceMonitor {
     /// run has begun lately, on this host.
     fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerLiveness>) -> bool {
         let (HealthSample { server, now, .. }, compute) = (sample, &views.compute);
-        let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
+        let run = own.and_then(|liveness| liveness.run_millis).map(Duration::from_millis);
         let (addresses, began) = (addresses_of(server), now.wall.before(run.unwrap_or_default()));
         let (watched, log_now) = (self.servers.entry(server.id).or_default(), views.log_time(now.wall));
         // A power cut may have been over before the other hosts missed this one, or they had it too.
@@ -374,8 +374,8 @@ impl ServiceMonitor {
             watched.uptime.end_run();
             // The engine service lists only the endings that it has not caused.
             let ending = own
-                .and_then(|own| own.endings.last())
-                .map(|own| (Duration::from_millis(own.ago_millis), own.cause));
+                .and_then(|liveness| liveness.endings.last())
+                .map(|other_ending| (Duration::from_millis(other_ending.ago_millis), other_ending.cause));
             if let Some((ago, cause)) =
                 ending.filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_poll) + POLL_INTERVAL)
             {
@@ -389,7 +389,7 @@ impl ServiceMonitor {
                 .recordings()
                 .systems
                 .entry(RecordedSystem::Server(server.id))
-                .and_modify(|own| own.ledger.interrupt(began));
+                .and_modify(|recording| recording.ledger.interrupt(began));
         }
         let is_young = run.is_some_and(|run| run < YOUNG_RUN)
             && !self.shared.phone_states().awaits(server.id)
@@ -493,13 +493,13 @@ impl ServiceMonitor {
 }
 
 fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connection>) -> bool {
-    connection.is_some_and(|own| own != Connection::Connected)
+    connection.is_some_and(|other_connection| other_connection != Connection::Connected)
         || compute.unreachable(server).is_some()
         || compute.lost_uplink(server.place.host, &server.profile.nics).is_some()
 }
 
 fn phones_of(compute: &Compute, server: &Server, liveness: Option<&ServerLiveness>, summary: &Summary) -> Phones {
-    let connection = liveness.and_then(|own| own.gauges.connection);
+    let connection = liveness.and_then(|server_liveness| server_liveness.gauges.connection);
     if is_off_network(compute, server, connection) { Phones::CutOff } else { Phones::of(summary) }
 }
 

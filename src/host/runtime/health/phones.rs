@@ -143,7 +143,7 @@ fn trunk(trunk: &sensors::service::Trunk) -> Trunk {
 }
 
 pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
-    server.profile.addresses().map(|own| own.address).collect()
+    server.profile.addresses().map(|address| address.address).collect()
 }
 
 /// The addresses of a named telephone system that are no virtual server's. In a named network they
@@ -203,13 +203,13 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
     let total = items.len();
     let items = items.into_iter().skip(query.skip).take(query.take.min(MAX_PHONES_IN_AN_ANSWER)).collect();
     let mut failing = if query.skip == 0 { failing(host, sensors, query) } else { Vec::new() };
-    failing.retain(|own| own.address.parse().ok() == address || own.account.to_lowercase().contains(&text));
+    failing.retain(|account| account.address.parse().ok() == address || account.account.to_lowercase().contains(&text));
     failing.truncate(MAX_PHONES_IN_AN_ANSWER);
     let blocks = Blocks { host, geo, views: &host.views(), now };
-    for own in &mut failing {
-        let (Ok(system), Ok(source)) = (own.system.parse(), own.address.parse()) else { continue };
-        own.blocked =
-            blocks.drops(&blocks.protection(&[system]), &[system], SocketAddr::new(source, own.port));
+    for account in &mut failing {
+        let (Ok(system), Ok(source)) = (account.system.parse(), account.address.parse()) else { continue };
+        account.blocked =
+            blocks.drops(&blocks.protection(&[system]), &[system], SocketAddr::new(source, account.port));
     }
     PhoneList { items, total, complete, failing }
 }
@@ -219,7 +219,7 @@ fn failing(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<
     let of_servers = query.servers.iter().flat_map(|id| {
         let server = host.views().compute.server(*id).map(|server| ServerName::new(*id, &server.profile.name));
         let failing = sensors.calls.failing(RecordedSystem::Server(*id), now);
-        failing.into_iter().map(move |own| FailingAccount { server: server.clone(), ..own })
+        failing.into_iter().map(move |account| FailingAccount { server: server.clone(), ..account })
     });
     of_servers
         .chain(

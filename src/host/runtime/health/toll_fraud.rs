@@ -103,7 +103,7 @@ impl TollWork {
         }
         self.orders.retain(|id, (orders, request)| {
             let ended =
-                request.take_if(|request| request.is_finished()).and_then(|own| own.now_or_never()?.ok()?);
+                request.take_if(|request| request.is_finished()).and_then(|handle| handle.now_or_never()?.ok()?);
             self.problem = ended.map(|problem| (problem, now.monotonic)).or(self.problem.take());
             let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else { return false };
             if request.is_none() && *orders != TollOrders::default() {

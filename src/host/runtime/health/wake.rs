@@ -40,8 +40,8 @@ impl Waking {
     /// The requests of the next round. The first one lets the server's resets pass again.
     pub(super) fn requests(&self, compute: &Compute, server: &Server, dead: &[Connection]) -> Vec<EngineRequest> {
         let behind = BYTES_BEHIND.get(self.rounds % BYTES_BEHIND.len()).copied().unwrap_or(1);
-        let ack = |&Connection { own, peer, sequence, acknowledged }: &Connection| DeadConnection {
-            own,
+        let ack = |&Connection { own: address, peer, sequence, acknowledged }: &Connection| DeadConnection {
+            own: address,
             peer,
             sequence: sequence.wrapping_sub(behind),
             acknowledged,

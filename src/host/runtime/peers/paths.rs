@@ -65,7 +65,7 @@ impl PathTracker {
         devices.retain(|device| !tunnelled.contains(&device.name));
         let mut excluded: Vec<IpAddr> = self.host.views().compute.networks().map(|it| it.gateway).collect();
         excluded.push(self.listen.ip());
-        excluded.extend(self.host.address_of(self.host.identity.host).map(|own| own.ip()));
+        excluded.extend(self.host.address_of(self.host.identity.host).map(|address| address.ip()));
         let chosen = choose(&devices, self.allowed, &excluded).into_iter();
         Ok(chosen.map(|address| SocketAddr::new(address, self.listen.port())).collect())
     }

@@ -224,7 +224,7 @@ impl Ring {
     pub(super) fn merge(&mut self, other: &History, now: Timestamp) {
         for (step, points) in [(HistoryStep::Minute, &other.minutes), (HistoryStep::Hour, &other.hours)] {
             for point in points.iter().filter(|point| window(now, step).contains(&point.number)) {
-                let own = self.get(step, point.number).map(|own| own.values).unwrap_or_default();
+                let own = self.get(step, point.number).map(|recovery_point| recovery_point.values).unwrap_or_default();
                 self.put(step, Point { values: own.or(point.values), ..*point });
             }
         }

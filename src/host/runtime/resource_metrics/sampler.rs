@@ -146,11 +146,11 @@ impl SamplerTask {
         let values = Values {
             cpu: host.cpu_percent.map(|percent| (percent * 100.0).round() as u64),
             memory_bytes: host.memory_used_bytes,
-            disk_bytes: sum(|own| own.disk_bytes),
-            received: sum(|own| own.received_bits_per_second),
-            sent: sum(|own| own.sent_bits_per_second),
-            phones: sum(|own| own.phones),
-            calls: sum(|own| own.calls),
+            disk_bytes: sum(|figures| figures.disk_bytes),
+            received: sum(|figures| figures.received_bits_per_second),
+            sent: sum(|figures| figures.sent_bits_per_second),
+            phones: sum(|figures| figures.phones),
+            calls: sum(|figures| figures.calls),
         };
         // A full disk has an alert of its own, and leaves only a gap here.
         if let Some(Err(error)) =

@@ -158,7 +158,7 @@ impl UsageTask {
         let changes = {
             let compute = &self.shared.host.views().compute;
             let mut sizes =
-                counters.iter().filter_map(|(id, own)| Some((compute.server(*id)?, own.volume_bytes?)));
+                counters.iter().filter_map(|(id, other_counters)| Some((compute.server(*id)?, other_counters.volume_bytes?)));
             sizes
                 .find(|(server, bytes)| compute.is_size_unrecorded(server, *bytes))
                 .map(|(server, bytes)| Report::VolumeSize(server.id, bytes))

@@ -143,7 +143,7 @@ impl Sockets {
         if address == system.ip() {
             return Err(format!("{system} is the host that asks"));
         }
-        let port = self.of(address).and_then(|socket| socket.local_addr().ok()).map(|own| own.port());
+        let port = self.of(address).and_then(|socket| socket.local_addr().ok()).map(|other_address| other_address.port());
         port.map(|port| SocketAddr::new(address, port)).ok_or_else(|| "no socket of that family".to_owned())
     }
 

@@ -58,16 +58,16 @@ pub(super) fn follow(
             bridges = wanted(&host.views().compute, host.identity.host);
             running
                 .values()
-                .for_each(|(own, _)| own.is_over.store(!bridges.contains(&own.bridge), Ordering::Relaxed));
+                .for_each(|(sensor, _)| sensor.is_over.store(!bridges.contains(&sensor.bridge), Ordering::Relaxed));
         }
         running.retain(|_, (_, thread)| !thread.is_finished());
         if bridges.iter().all(|bridge| running.contains_key(bridge)) {
             continue;
         }
-        for bridge in tunnelled_bridges().unwrap_or_default().into_iter().filter(|own| bridges.contains(own))
+        for bridge in tunnelled_bridges().unwrap_or_default().into_iter().filter(|tunnelled_bridge| bridges.contains(tunnelled_bridge))
         {
             let free =
-                (0..WorkerRole::MAX_BRIDGES).find(|number| running.values().all(|(own, _)| own.number != *number));
+                (0..WorkerRole::MAX_BRIDGES).find(|number| running.values().all(|(sensor, _)| sensor.number != *number));
             let Some(number) = free.filter(|_| !running.contains_key(&bridge)) else { continue };
             let sensor = BridgeSensor { bridge: bridge.clone(), number, is_over: Arc::default() };
             match start(sensor.clone()) {

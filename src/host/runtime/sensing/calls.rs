@@ -141,7 +141,7 @@ impl CallRecords {
         for (address, count) in skipped {
             entry(waiting, address)
                 .into_iter()
-                .for_each(|own| own.skipped = own.skipped.saturating_add(count));
+                .for_each(|waiting| waiting.skipped = waiting.skipped.saturating_add(count));
         }
     }
 
@@ -159,7 +159,7 @@ impl CallRecords {
     }
 
     pub(crate) fn failing(&self, system: RecordedSystem, now: Timestamp) -> Vec<FailingAccount> {
-        self.recordings().systems.get(&system).map(|own| own.ledger.accounts.failing(now)).unwrap_or_default()
+        self.recordings().systems.get(&system).map(|recording| recording.ledger.accounts.failing(now)).unwrap_or_default()
     }
 
     /// Looks for toll fraud in the open calls of these systems.
@@ -186,8 +186,8 @@ impl CallRecords {
         let own = recordings
             .systems
             .get(&system)
-            .filter(|own| own.settings.folder == settings.folder && settings.keeps_calls());
-        let open = own.into_iter().flat_map(|own| own.ledger.open_calls(now)).collect();
+            .filter(|recording| recording.settings.folder == settings.folder && settings.keeps_calls());
+        let open = own.into_iter().flat_map(|recording| recording.ledger.open_calls(now)).collect();
         Some((Search::new(store.as_ref()?, &settings.folder, settings.retention, now), open))
     }
 
@@ -208,12 +208,12 @@ impl CallRecords {
         left.iter().for_each(|folder| store.seal(folder));
         for (system, settings) in behind {
             let stored = Trend::stored(&Search::new(store, &settings.folder, settings.retention, now), now);
-            if let Some(own) = self.recordings().systems.get_mut(&system) {
-                own.trend.catch_up(stored, now);
+            if let Some(recording) = self.recordings().systems.get_mut(&system) {
+                recording.trend.catch_up(stored, now);
             }
         }
-        for own in self.recordings().systems.values_mut() {
-            own.counted_revision = store.revision(&own.settings.folder);
+        for recording in self.recordings().systems.values_mut() {
+            recording.counted_revision = store.revision(&recording.settings.folder);
         }
         outcome
     }
@@ -231,9 +231,9 @@ impl Recordings {
     /// The systems whose stored calls have changed by other means than their own recording, such as
     /// a handover from a former host.
     fn behind(&self, store: &Store) -> Vec<(RecordedSystem, RecordingSettings)> {
-        let is_behind = |own: &Recording| own.counted_revision != store.revision(&own.settings.folder);
-        let behind = self.systems.iter().filter(|(_, own)| own.settings.keeps_calls() && is_behind(own));
-        behind.map(|(system, own)| (*system, own.settings.clone())).collect()
+        let is_behind = |recording: &Recording| recording.counted_revision != store.revision(&recording.settings.folder);
+        let behind = self.systems.iter().filter(|(_, recording)| recording.settings.keeps_calls() && is_behind(recording));
+        behind.map(|(system, recording)| (*system, recording.settings.clone())).collect()
     }
 
     /// Returns what is to be written, and the folders of the systems that have left.
@@ -242,18 +242,18 @@ impl Recordings {
         Step { now, systems, cut, messages, phones, audio }: Step,
     ) -> (Vec<(Folder, PendingRecords, u64)>, Vec<Folder>) {
         self.now = now;
-        let has_left = |system: &RecordedSystem, own: &mut Recording| {
-            let same = systems.get(system).filter(|settings| settings.folder == own.settings.folder);
-            same.map(|settings| own.settings.clone_from(settings)).is_none()
+        let has_left = |system: &RecordedSystem, recording: &mut Recording| {
+            let same = systems.get(system).filter(|settings| settings.folder == recording.settings.folder);
+            same.map(|settings| recording.settings.clone_from(settings)).is_none()
         };
         let mut gone = Vec::new();
-        for (system, mut own) in self.systems.extract_if(.., has_left) {
+        for (system, mut recording) in self.systems.extract_if(.., has_left) {
             if cut.contains(&system) {
-                own.ledger.cut()
+                recording.ledger.cut()
             } else {
-                own.ledger.interrupt(Timestamp::MAX)
+                recording.ledger.interrupt(Timestamp::MAX)
             }
-            gone.push(own);
+            gone.push(recording);
         }
         for (system, settings) in systems {
             self.systems.entry(system).or_insert_with(|| Recording {
@@ -275,22 +275,22 @@ impl Recordings {
         for (system, waiting) in messages {
             self.systems
                 .entry(system)
-                .and_modify(|own| own.skipped = own.skipped.saturating_add(waiting.skipped));
+                .and_modify(|recording| recording.skipped = recording.skipped.saturating_add(waiting.skipped));
             signals.extend(waiting.signals.into_iter().map(|signal| (system, signal)));
         }
         signals.sort_by_key(|(_, signal)| signal.hop.at);
         for (system, signal) in signals {
-            self.systems.entry(system).and_modify(|own| own.ledger.take(signal));
+            self.systems.entry(system).and_modify(|recording| recording.ledger.take(signal));
         }
-        calls::bound_together(self.systems.values_mut().map(|own| &mut own.ledger));
-        let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.server), own)));
-        calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, own)| {
-            own.ledger.record_audio(audio.get(system)?, &own.settings.addresses, now);
-            Some(&mut own.ledger)
+        calls::bound_together(self.systems.values_mut().map(|recording| &mut recording.ledger));
+        let audio = BTreeMap::from_iter(audio.into_iter().map(|server_audio| (RecordedSystem::Server(server_audio.server), server_audio)));
+        calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, recording)| {
+            recording.ledger.record_audio(audio.get(system)?, &recording.settings.addresses, now);
+            Some(&mut recording.ledger)
         }));
         let all = self.systems.values_mut().chain(&mut gone);
-        let harvests = all.filter_map(|own| own.pending_records(&mut self.uplink, now)).collect();
-        (harvests, gone.into_iter().map(|own| own.settings.folder).collect())
+        let harvests = all.filter_map(|recording| recording.pending_records(&mut self.uplink, now)).collect();
+        (harvests, gone.into_iter().map(|recording| recording.settings.folder).collect())
     }
 }
 

@@ -80,7 +80,7 @@ impl SensorServers {
     pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
         policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
         policy.decoys.extend(&self.decoys);
-        policy.never.extend(BTreeSet::from_iter(self.forwarded.iter().map(|own| own.address)));
+        policy.never.extend(BTreeSet::from_iter(self.forwarded.iter().map(|ports| ports.address)));
         Policy {
             systems: self.rules.clone(),
             servers: self.all.clone(),
@@ -93,10 +93,10 @@ impl SensorServers {
 /// Both ends of every forward: a sensor may see a packet before or after it is rewritten.
 fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
     let mut all = Vec::new();
-    for (server, own) in compute.forwards() {
+    for (server, forwards) in compute.forwards() {
         let Some((_, inside)) = compute.inside_address(server) else { continue };
-        for forward in &own.outside.forwards {
-            let ends = [(own.outside.address, forward.ports), (inside, forward.to_ports())];
+        for forward in &forwards.outside.forwards {
+            let ends = [(forwards.outside.address, forward.ports), (inside, forward.to_ports())];
             all.extend(ends.map(|(address, ports)| ForwardedPorts {
                 address,
                 protocol: forward.protocol,
@@ -110,7 +110,7 @@ fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
 fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
     let customer = &server.profile.customer;
     let nic = |nic: &Nic| {
-        let networks = || nic.addresses.iter().filter_map(|own| compute.network(&own.network));
+        let networks = || nic.addresses.iter().filter_map(|address| compute.network(&address.network));
         let is_chosen = customer != SYSTEM && networks().any(|network| network.customer == *customer);
         let own = networks().filter(|network| network.customer == *customer).map(|network| network.range);
         GuestNic { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }

@@ -103,10 +103,10 @@ pub(crate) fn start(
                 bridges::follow(
                     &tools.host,
                     &tools.shared,
-                    |BridgeSensor { bridge, number: own, is_over }| {
+                    |BridgeSensor { bridge, number: other_priority_spawner, is_over }| {
                         let relay = Relay::new(
-                            WorkerRole::Bridge(own),
-                            number + 1 + own,
+                            WorkerRole::Bridge(other_priority_spawner),
+                            number + 1 + other_priority_spawner,
                             tools.clone(),
                             Arc::clone(&shared_by_sensors),
                         );

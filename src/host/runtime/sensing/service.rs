@@ -70,7 +70,7 @@ impl ServiceState {
         let servers = Vec::from_iter(own.map(|server| TrackedServer {
             id: server.id,
             customer: server.profile.customer.clone(),
-            addresses: server.profile.addresses().map(|own| own.address).collect(),
+            addresses: server.profile.addresses().map(|address| address.address).collect(),
             created_here: server.former_place.is_none().then_some(server.created_at),
         }));
         let named = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));

@@ -78,7 +78,7 @@ pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn
     let own = state::list(disk, data).unwrap_or_default();
     let Some(newest) = own.last().filter(|_| voters(history).contains(&repair_source.host())) else { return };
     let is_lacking =
-        |name: &Name| name.chapter < newest.chapter && own.iter().all(|own| own.chapter != name.chapter);
+        |name: &Name| name.chapter < newest.chapter && own.iter().all(|other_name| other_name.chapter != name.chapter);
     for name in offered(repair_source).into_iter().rev().filter(is_lacking) {
         if state(history, repair_source, name, &|_| true).is_err() {
             return;

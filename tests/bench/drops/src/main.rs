@@ -75,12 +75,12 @@ fn main() -> anyhow::Result<()> {
                 nft("flush ruleset")?;
             }
         }
-        for (name, own) in &costs {
+        for (name, candidate) in &costs {
             let is_program = PROGRAMS.contains(name);
             let hot = if is_program { Some(hot(&mut ebpf, name)?) } else { None };
             let bare = &costs[if is_program { "bare" } else { "bare rule" }];
-            let beside_bare = median(own.iter().zip(bare).map(|(own, bare)| own / bare).collect());
-            let cost = median(own.clone());
+            let beside_bare = median(candidate.iter().zip(bare).map(|(candidate, bare)| candidate / bare).collect());
+            let cost = median(candidate.clone());
             println!(
                 "{}",
                 json!({ "bench": "drops", "figure": name, "addresses": addresses, "frame_ns": cost.round(),
@@ -102,9 +102,9 @@ fn compare_customers(folder: &std::path::Path, frames: u32, rounds: u32) -> anyh
             nft("flush ruleset")?;
         }
     }
-    for (name, own) in &costs {
-        let ratio = median(own.iter().zip(&costs["none"]).map(|(own, none)| own / none).collect());
-        let (cost, ratio) = (median(own.clone()).round(), (100.0 * ratio).round() / 100.0);
+    for (name, candidate) in &costs {
+        let ratio = median(candidate.iter().zip(&costs["none"]).map(|(candidate, none)| candidate / none).collect());
+        let (cost, ratio) = (median(candidate.clone()).round(), (100.0 * ratio).round() / 100.0);
         println!("{}", json!({ "bench": "partitions", "figure": name, "frame_ns": cost, "beside_none": ratio }));
     }
     Ok(())

@@ -32,7 +32,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     let is_notice = |mail: &&serde_json::Value| {
         ["Servers Without Failover", "Servers Back"]
             .iter()
-            .any(|own| mail["subject"].to_string().contains(own))
+            .any(|candidate| mail["subject"].to_string().contains(candidate))
     };
     let mails =
         |site: &AlertFixture| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();

@@ -86,7 +86,7 @@ impl CommandSequence<'_> {
     /// Returns the task.
     async fn start_test_boot(&self) -> Result<Option<String>, ApiError> {
         self.snapshot(FIRST_LABEL).await?;
-        let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|own| own.id);
+        let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|recovery_point| recovery_point.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
         Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::RestoreTest(point))
             .await?

@@ -67,7 +67,7 @@ impl Scope {
                 let wanted = parse_network("system", typed)
                     .map_err(|_| ApiError::invalid_parameter("system", advice()))?;
                 let server =
-                    { servers }.find(|server| server.profile.addresses().any(|own| wanted == own.address.into()));
+                    { servers }.find(|server| server.profile.addresses().any(|address| wanted == address.address.into()));
                 let narrowest =
                     named.filter(|network| network.contains(&wanted)).max_by_key(ipnet::IpNet::prefix_len);
                 let found = server.map(of_server).or(narrowest.map(of_network));
@@ -101,7 +101,7 @@ fn by_host(
             server.place.host == host
                 || (server.former_place.is_some() && views.compute.host(host).is_some())
                 || (!is_answering(server.place.host)
-                    && views.compute.recoveries(server).any(|own| own.host == host))
+                    && views.compute.recoveries(server).any(|recovery| recovery.host == host))
         }),
         RecordedSystem::Named(_) => true,
     };
@@ -180,16 +180,16 @@ async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &Cal
     // The host of a server has all summaries, or says which it lacks.
     let is_needed = |host| {
         has_messages
-            || systems.iter().any(|(system, _)| host_of(&views, *system).is_none_or(|own| own == host))
+            || systems.iter().any(|(system, _)| host_of(&views, *system).is_none_or(|host_id| host_id == host))
     };
-    let has_answered = |host| answers.iter().any(|(own, answer)| *own == host && answer.is_some());
+    let has_answered = |host| answers.iter().any(|(host_id, answer)| *host_id == host && answer.is_some());
     let mut gaps = Vec::new();
     for (host, answer) in &answers {
         let away = CallGap { code: CallGapCode::HostAway, ..CallGap::default() };
         gaps.extend((answer.is_none() && is_needed(*host)).then(|| named(*host, away)));
-        gaps.extend(answer.iter().flat_map(|own| &own.gaps).map(|gap| named(*host, gap.clone())));
+        gaps.extend(answer.iter().flat_map(|answer| &answer.gaps).map(|gap| named(*host, gap.clone())));
     }
-    let lacks = answers.iter().flat_map(|(_, answer)| answer).flat_map(|own| &own.lacks);
+    let lacks = answers.iter().flat_map(|(_, answer)| answer).flat_map(|answer| &answer.lacks);
     gaps.extend(joined(lacks.filter(|(host, _)| !has_answered(*host))).map(|(host, gap)| named(host, gap)));
     let is_server = systems.iter().all(|(system, _)| matches!(system, RecordedSystem::Server(_)));
     CallAnswer { gaps, ..merge(&views, rights, answers, is_server) }
@@ -213,7 +213,7 @@ fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<
 /// One gap for each lost host, from the earliest of its times to the latest.
 fn joined<'a>(lacks: impl Iterator<Item = &'a (HostId, CallGap)>) -> impl Iterator<Item = (HostId, CallGap)> {
     let (mut all, text) =
-        (BTreeMap::<HostId, CallGap>::new(), |time: &Option<Time>| time.clone().map(|own| own.0));
+        (BTreeMap::<HostId, CallGap>::new(), |time: &Option<Time>| time.clone().map(|time| time.0));
     for (host, gap) in lacks {
         let known = all.entry(*host).or_insert_with(|| gap.clone());
         known.since = text(&known.since).min(text(&gap.since)).map(Time);
@@ -264,7 +264,7 @@ fn merge(
 
 fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
     let kept = systems.iter().map(|(_, customer)| views.compute.call_retention(Some(customer)));
-    let code = match kept.map(|own| (own.summary_days, own.message_days)).max()? {
+    let code = match kept.map(|retention| (retention.summary_days, retention.message_days)).max()? {
         (0, _) => CallGapCode::Off,
         (_, 0) if has_messages => CallGapCode::MessagesOff,
         _ => return None,

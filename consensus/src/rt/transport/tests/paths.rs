@@ -17,7 +17,7 @@ fn with_further(authority: &Authority, id: u8, peer: (u64, SocketAddr)) -> (Node
 }
 
 async fn own_address(paths: &Paths) -> SocketAddr {
-    paths.own.subscribe().wait_for(|own| !own.is_empty()).await.unwrap()[0]
+    paths.own.subscribe().wait_for(|addresses| !addresses.is_empty()).await.unwrap()[0]
 }
 
 /// A way to `to`. While `is_up` is false, it takes connections and passes nothing on.

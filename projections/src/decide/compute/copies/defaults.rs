@@ -193,7 +193,7 @@ impl Rules<'_> {
         let retired = self.compute.servers().map(|server| self.compute.retired_points(server));
         let points = retired.filter(|points| !points.is_empty()).take(MAX_RETIRED_SERVERS).flatten();
         let with_bases = points
-            .flat_map(|point| self.compute.points_of(point.server).iter().filter(|own| own.id == point.id));
+            .flat_map(|point| self.compute.points_of(point.server).iter().filter(|recovery_point| recovery_point.id == point.id));
         Some(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
             .filter(|events| !events.is_empty())
     }

@@ -16,8 +16,8 @@ impl Compute {
     pub fn abandoned_on(&self, host: HostId) -> impl Iterator<Item = (ServerId, &ServerSpec)> {
         self.leftovers
             .keys()
-            .filter(move |own| own.place.host == host)
-            .filter_map(|own| Some((own.server, self.spec_of_abandoned(own.server, own.remains.kept_as()?)?)))
+            .filter(move |leftover| leftover.place.host == host)
+            .filter_map(|leftover| Some((leftover.server, self.spec_of_abandoned(leftover.server, leftover.remains.kept_as()?)?)))
     }
 
     fn spec_of_abandoned(&self, server: ServerId, point: RecoveryPointId) -> Option<&ServerSpec> {

@@ -106,9 +106,9 @@ impl Compute {
         // A backup that had expired, and that its repository has kept, returns to its old place.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
-            |own: &RecoveryPoint| has_returned && own.purpose == point.purpose && point.taken_at < own.taken_at;
-        let later = self.points_of(point.server).iter().enumerate().find(|(_, own)| is_later(own));
-        let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
+            |recovery_point: &RecoveryPoint| has_returned && recovery_point.purpose == point.purpose && point.taken_at < recovery_point.taken_at;
+        let later = self.points_of(point.server).iter().enumerate().find(|(_, recovery_point)| is_later(recovery_point));
+        let order = later.and_then(|(_, recovery_point)| self.facts(recovery_point)).map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
         let is_before_update =
             self.task_that_created(point.id).is_some_and(|task| matches!(task.work, TaskKind::Update { .. }));
@@ -138,9 +138,9 @@ impl Compute {
             (self.has(Feature::PointAfterMove), self.points.entry(point.server).or_default());
         match points
             .iter_mut()
-            .find(|own| gives_new_purpose && own.id == point.id && own.place == point.place)
+            .find(|recovery_point| gives_new_purpose && recovery_point.id == point.id && recovery_point.place == point.place)
         {
-            Some(own) => *own = point.clone(),
+            Some(recovery_point) => *recovery_point = point.clone(),
             None => points.insert(position.unwrap_or(points.len()), point.clone()),
         }
         if self.server(point.server).is_none()
@@ -158,7 +158,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_point_received(&mut self, received: &SitePointReceived) {
-        self.change_source_server(received.server, |own| own.expected = None);
+        self.change_source_server(received.server, |server| server.expected = None);
         self.facts.entry(received.point).and_modify(|facts| {
             (facts.arrival, facts.answered_sip) = (Some((received.at, received.bytes)), received.answers_sip);
         });

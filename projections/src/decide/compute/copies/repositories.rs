@@ -375,7 +375,7 @@ impl Rules<'_> {
     ) -> Decided {
         let (dataset, state) = self.dataset_with_repository(name)?;
         let is_lost = |point: &&RecoveryPoint| {
-            self.compute.repository_of(point).is_some_and(|own| own == name) && missing.contains(&point.id)
+            self.compute.repository_of(point).is_some_and(|candidate| candidate == name) && missing.contains(&point.id)
         };
         // The machine that prunes may remove what the dataset's rule does not keep.
         let has_expired = |point: &&RecoveryPoint| {

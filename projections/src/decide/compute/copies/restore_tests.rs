@@ -37,7 +37,7 @@ impl Compute {
     /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
     pub fn point_booted_by(&self, task: &Task) -> Option<&RecoveryPoint> {
         let TaskKind::RestoreTest { point } = task.work else { return None };
-        let is_booted = |own: &&RecoveryPoint| own.id == point && (own.place == task.at || task.repository.is_some());
+        let is_booted = |recovery_point: &&RecoveryPoint| recovery_point.id == point && (recovery_point.place == task.at || task.repository.is_some());
         self.points_of(task.server()?).iter().find(is_booted)
     }
 }

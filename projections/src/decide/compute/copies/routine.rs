@@ -98,8 +98,8 @@ impl Compute {
             self.open_tasks().filter_map(Task::server).chain(self.routines.open.keys().copied()),
         );
         // A host that has seen a later epoch refuses to remove an older volume. A task waits for that.
-        let volumes = self.leftovers.keys().filter(|own| !matches!(own.remains, LeftoverKind::Snapshot(_)));
-        let uncleared = BTreeSet::from_iter(volumes.map(|own| (own.server, own.place.host)));
+        let volumes = self.leftovers.keys().filter(|leftover| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
+        let uncleared = BTreeSet::from_iter(volumes.map(|leftover| (leftover.server, leftover.place.host)));
         let is_routine = |(plan, server): &&(&ScheduleState, &Server)| {
             let Some(base) = self.newest_replica(server, &plan.schedule.name) else { return false };
             let is_sound = base.profile == server.profile
@@ -186,12 +186,12 @@ impl Rules<'_> {
         let host = self.command.origin.host;
         removed.truncate(MAX_RESULTS);
         let removed = BTreeSet::from_iter(
-            removed.into_iter().filter(|own| own.place.host == host && self.compute.is_spent(own)),
+            removed.into_iter().filter(|leftover| leftover.place.host == host && self.compute.is_spent(leftover)),
         );
         let first = self.compute.first_spent(host);
         let (first, others): (Vec<_>, Vec<_>) =
-            removed.into_iter().partition(|own| first.get(&own.server) == Some(&own));
-        let servers = Vec::from_iter(first.iter().map(|own| own.server));
+            removed.into_iter().partition(|leftover| first.get(&leftover.server) == Some(&leftover));
+        let servers = Vec::from_iter(first.iter().map(|leftover| leftover.server));
         let batch = (!servers.is_empty()).then(|| SpentPointsRemoved { host, servers }.into());
         batch
             .into_iter()

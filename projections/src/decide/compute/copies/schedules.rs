@@ -253,7 +253,7 @@ impl<'a> Rules<'a> {
             .compute
             .defaults()
             .and_then(|defaults| defaults.backup.dataset())
-            .is_some_and(|own| own == name)
+            .is_some_and(|default| default == name)
         {
             let detail = format!(
                 "the defaults name {name}; first run `palisade readiness defaults --backup DATASET`, or give off"

@@ -30,7 +30,7 @@ const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
 impl Compute {
     /// Finds a server's snapshot by its label.
     pub fn labelled(&self, server: ServerId, label: &str) -> Option<&RecoveryPoint> {
-        self.labelled_points(server).find_map(|(own, point)| (own == label).then_some(point))
+        self.labelled_points(server).find_map(|(labelled_point, point)| (labelled_point == label).then_some(point))
     }
 
     fn labelled_points(&self, server: ServerId) -> impl Iterator<Item = (&str, &RecoveryPoint)> {

@@ -19,7 +19,7 @@ impl Compute {
     pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
         let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
         let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
-        chosen(customer).map_or(of_cluster, |own| own.within(of_cluster))
+        chosen(customer).map_or(of_cluster, |retention| retention.within(of_cluster))
     }
 
     /// The bytes of calls that each host keeps at most.

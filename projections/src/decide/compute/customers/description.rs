@@ -52,22 +52,22 @@ impl Compute {
 
     /// The descriptions of the customers that are not being removed.
     pub(crate) fn descriptions(&self) -> impl Iterator<Item = &CustomerDescribed> {
-        self.descriptions.values().filter(|own| !self.removals.contains(&own.customer))
+        self.descriptions.values().filter(|customer_described| !self.removals.contains(&customer_described.customer))
     }
 
     /// Removes from a state of the past the contacts and notes of customers who have gone since.
     pub(crate) fn forget_contacts(&mut self, accounts: &Accounts, present: &Forgotten) {
         let has_gone = |name: &String| present.customers.get(name) != Some(&accounts.customer_since(name));
-        let gone = self.descriptions.values_mut().filter(|own| has_gone(&own.customer));
-        let kept = self.kept.customers.iter_mut().filter(|own| !present.kept.contains(&own.removed_at));
-        for own in gone.chain(kept.filter_map(KeptCustomer::description_mut)) {
-            (own.contact, own.note) = Default::default();
+        let gone = self.descriptions.values_mut().filter(|customer_described| has_gone(&customer_described.customer));
+        let kept = self.kept.customers.iter_mut().filter(|customer| !present.kept.contains(&customer.removed_at));
+        for customer_described in gone.chain(kept.filter_map(KeptCustomer::description_mut)) {
+            (customer_described.contact, customer_described.note) = Default::default();
         }
     }
 
     /// When the customers were removed whose data is kept.
     pub(crate) fn removal_times(&self) -> impl Iterator<Item = Timestamp> {
-        self.kept.customers.iter().map(|own| own.removed_at)
+        self.kept.customers.iter().map(|customer| customer.removed_at)
     }
 }
 

@@ -51,8 +51,8 @@ impl Compute {
         customer: &'a str,
         now: Timestamp,
     ) -> Contents<'a> {
-        let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Customer(own) if own == customer);
-        let names_it = |user: &&User| user.profile.customers.iter().any(|own| own == customer);
+        let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Customer(candidate) if candidate == customer);
+        let names_it = |user: &&User| user.profile.customers.iter().any(|other_customer| other_customer == customer);
         Contents {
             servers: self.servers().filter(|server| server.profile.customer == customer).collect(),
             copies: self.points().filter(|point| point.profile.customer == customer).collect(),
@@ -84,21 +84,21 @@ impl Compute {
     ) {
         if let Some(before) = self.servers.get(&id).map(|server| &server.profile) {
             let same = after.filter(|after| after.customer == before.customer);
-            for own in
-                before.addresses().filter(|own| same.is_none_or(|after| !after.has_address(own.address)))
+            for address in
+                before.addresses().filter(|address| same.is_none_or(|after| !after.has_address(address.address)))
             {
-                self.holders.remove(&own.address);
+                self.holders.remove(&address.address);
             }
         }
         let Some(after) = after else { return };
-        for own in after.addresses() {
-            if self.holders.contains_key(&own.address) {
+        for address in after.addresses() {
+            if self.holders.contains_key(&address.address) {
                 continue;
             }
-            self.holders.insert(own.address, (after.customer.clone(), at));
+            self.holders.insert(address.address, (after.customer.clone(), at));
             // A deleted server that gets the address back must not see the attacks on this one.
             for (_, kept) in self.kept.servers.iter_mut().filter(|(kept_id, _)| **kept_id != id) {
-                kept.held_since.remove(&own.address);
+                kept.held_since.remove(&address.address);
             }
         }
     }

@@ -87,7 +87,7 @@ impl Compute {
 
     /// Call it before the server is removed.
     pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: ServerId) {
-        let imposed = self.customer_limits.of_servers.remove(&id).filter(|own| own.limits != Limits::default());
+        let imposed = self.customer_limits.of_servers.remove(&id).filter(|other_imposed| other_imposed.limits != Limits::default());
         if let Some((imposed, server)) = imposed.zip(self.servers.get(&id)) {
             let kept = self.customer_limits.of_deleted.entry(server.profile.customer.clone()).or_default();
             *kept = imposed.limits.and(Some(kept));

@@ -39,7 +39,7 @@ pub(in crate::decide) fn keep_customer(
         return Err(Refused::Conflict("list_full", detail));
     }
     let own =
-        model.accounts.users().filter(|user| user.profile.customers.iter().any(|own| own == customer));
+        model.accounts.users().filter(|user| user.profile.customers.iter().any(|other_customer| other_customer == customer));
     let users = own.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
     let users = users.take(CustomerKept::MAX_USERS).collect();
     Ok(Some(CustomerKept { customer: customer.to_owned(), until: now.after(KEPT_FOR), users }.into()))
@@ -120,8 +120,8 @@ impl<'a> Rules<'a> {
     fn removed_customer(&self, name: &str, removed_at: Timestamp) -> Result<&'a KeptCustomer, Refused> {
         self.require_all_of_a_customer()?;
         self.require_all_customers()?;
-        let is_meant = |own: &&KeptCustomer| {
-            own.name == name && own.removed_at == removed_at && own.stage != CustomerStage::Purging
+        let is_meant = |customer: &&KeptCustomer| {
+            customer.name == name && customer.removed_at == removed_at && customer.stage != CustomerStage::Purging
         };
         let found = self.compute.kept_customers().find(is_meant);
         let found = found.ok_or_else(|| Refused::NotFound("removed customer", name.to_owned()))?;
@@ -267,7 +267,7 @@ fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
 /// Removes a user who has no other partition, and else takes this one away.
 fn without_customer(user: &User, customer: &str) -> AccountEvent {
     let mut after = Box::new(user.profile.clone());
-    after.customers.retain(|own| own != customer);
+    after.customers.retain(|other_customer| other_customer != customer);
     if after.customers.is_empty() {
         return UserRemoved { user: user.person() }.into();
     }

@@ -31,18 +31,18 @@ impl Rules<'_> {
         };
         let mut events = self.end_tasks_or_refuse(server, gives_way).ok()?;
         // A takeover that was to come here has made no volume, and its leftover would wipe this one.
-        let is_wipe = |own: &Leftover| {
-            (own.server, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Volume(_))
+        let is_wipe = |leftover: &Leftover| {
+            (leftover.server, leftover.place.host) == (id, host) && matches!(leftover.remains, LeftoverKind::Volume(_))
         };
         for event in &mut events {
             if let Event::Compute(event) = event
                 && let ComputeEvent::LeftoversNoted(noted) = &mut **event
             {
-                noted.leftovers.retain(|own| !is_wipe(own));
+                noted.leftovers.retain(|leftover| !is_wipe(leftover));
             }
         }
-        let wipes = compute.leftovers().filter(|(own, _)| is_wipe(own));
-        events.extend(wipes.map(|(own, _)| LeftoverRemoved { leftover: own.clone() }.into()));
+        let wipes = compute.leftovers().filter(|(leftover, _)| is_wipe(leftover));
+        events.extend(wipes.map(|(leftover, _)| LeftoverRemoved { leftover: leftover.clone() }.into()));
         let ended = compute.open_tasks().filter(|task| task.server() == Some(id)).map(|task| task.epoch.next());
         let epoch = ended.fold(server.epoch, Ord::max).next();
         events.push(ServerRanAlone { subject: server.subject(), host, epoch: epoch.next() }.into());
@@ -78,10 +78,10 @@ impl Rules<'_> {
 impl Compute {
     /// Whether the log has a volume of a server on a host: as the server's own, or as one to keep.
     pub fn knows_volume_at(&self, id: ServerId, host: HostId) -> bool {
-        let is_kept = |own: &Leftover| {
-            (own.server, own.place.host) == (id, host) && matches!(own.remains, LeftoverKind::Diverged(..))
+        let is_kept = |leftover: &Leftover| {
+            (leftover.server, leftover.place.host) == (id, host) && matches!(leftover.remains, LeftoverKind::Diverged(..))
         };
         self.server(id).is_some_and(|server| server.place.host == host)
-            || self.leftovers().any(|(own, _)| is_kept(own))
+            || self.leftovers().any(|(leftover, _)| is_kept(leftover))
     }
 }

@@ -310,20 +310,20 @@ impl Compute {
     /// one whose servers have the least memory.
     fn sharing_host<'a>(&'a self, server_record: &'a Server, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
         let Failure { outage, since, booked, .. } = failure;
-        let mut all = Vec::from_iter(self.sharing_hosts(server_record).filter(|own| self.could_take_over(server_record, *own)));
-        all.retain(|own| outage != OutageReason::Uplink || !self.is_draining(own.host));
-        all.retain(|own| self.could_ask(server_record, own.host));
+        let mut all = Vec::from_iter(self.sharing_hosts(server_record).filter(|recovery| self.could_take_over(server_record, *recovery)));
+        all.retain(|recovery| outage != OutageReason::Uplink || !self.is_draining(recovery.host));
+        all.retain(|recovery| self.could_ask(server_record, recovery.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
-        all.retain(|own| !self.would_be_cut_off(server_record, own.host));
+        all.retain(|recovery| !self.would_be_cut_off(server_record, recovery.host));
         all.last().ok_or(FailoverHold::AddressStays)?;
-        all.retain(|own| self.has_room_beside(&own.place(), &server_record.profile, booked(own.host)));
+        all.retain(|recovery| self.has_room_beside(&recovery.place(), &server_record.profile, booked(recovery.host)));
         let host_of = |other: &Server| {
             self.takeover_of(other).and_then(|task| task.work.target()).unwrap_or(&other.place).host
         };
         let naming = failure.naming.get_or_init(|| {
             let names_others =
-                |own: &&Server| !(own.profile.apart_from().is_empty() && own.profile.together_with().is_empty());
-            self.servers().filter(names_others).map(|own| own.id).collect()
+                |server: &&Server| !(server.profile.apart_from().is_empty() && server.profile.together_with().is_empty());
+            self.servers().filter(names_others).map(|server| server.id).collect()
         });
         let hosts = |named: fn(&ServerSpec) -> &[ServerId]| {
             let server = |id: &ServerId| self.server(*id);
@@ -347,9 +347,9 @@ impl Compute {
     /// The place with the newest data at which a person could take a server over now. An outdated
     /// recovery point comes last, and then a host without room.
     pub fn best_recovery<'a>(&'a self, server: &'a Server) -> Option<Recovery<'a>> {
-        let usable = self.recoveries(server).filter(|own| self.could_take_over(server, *own));
-        usable.min_by_key(|own| {
-            (own.point.map(|point| self.is_outdated(point)), !self.has_room(&own.place(), &server.profile))
+        let usable = self.recoveries(server).filter(|recovery| self.could_take_over(server, *recovery));
+        usable.min_by_key(|recovery| {
+            (recovery.point.map(|point| self.is_outdated(point)), !self.has_room(&recovery.place(), &server.profile))
         })
     }
 

@@ -53,7 +53,7 @@ impl Compute {
             let HostFault::Uplink(network) = fault else { return None };
             let mut addresses = nics.iter().flat_map(|nic| &nic.addresses);
             addresses
-                .any(|own| own.network.eq_ignore_ascii_case(network))
+                .any(|address| address.network.eq_ignore_ascii_case(network))
                 .then_some((network.as_str(), since))
         })
     }
@@ -153,7 +153,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn forget_uplinks(&mut self, network: &str) {
-        let is_its = |fault: &HostFault| matches!(fault, HostFault::Uplink(own) | HostFault::Route(own) if own.eq_ignore_ascii_case(network));
+        let is_its = |fault: &HostFault| matches!(fault, HostFault::Uplink(candidate) | HostFault::Route(candidate) if candidate.eq_ignore_ascii_case(network));
         self.faults.values_mut().for_each(|faults| faults.retain(|fault, _| !is_its(fault)));
     }
 }
@@ -166,8 +166,8 @@ impl Rules<'_> {
             HostFault::Stalled => compute.host(host).is_some() && !compute.is_removed(host),
             _ if host != self.command.origin.host => return None,
             HostFault::Tunnel(peer) => compute.host(*peer).is_some(),
-            HostFault::Port(_, port) => compute.forwards().any(|(_, own)| {
-                own.host == Some(host) && own.outside.forwards.iter().any(|it| it.ports.has(*port))
+            HostFault::Port(_, port) => compute.forwards().any(|(_, forwards)| {
+                forwards.host == Some(host) && forwards.outside.forwards.iter().any(|it| it.ports.has(*port))
             }),
             HostFault::Uplink(name) | HostFault::Route(name) => {
                 compute.network(name).is_some_and(|network| network.name == *name)

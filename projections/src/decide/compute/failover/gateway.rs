@@ -52,13 +52,13 @@ impl FenceGap {
 impl Compute {
     /// How a network is to be fenced.
     pub fn network_fence(&self, network: &ServerNetwork) -> NetworkFence {
-        self.fencing.networks.get(&network.name.to_ascii_lowercase()).map(|own| own.fence).unwrap_or_default()
+        self.fencing.networks.get(&network.name.to_ascii_lowercase()).map(|probed_network| probed_network.fence).unwrap_or_default()
     }
 
     /// Whether a network has a gateway that could fence its servers: one that is no host and no guest.
     pub fn has_single_gateway(&self, network: &ServerNetwork) -> bool {
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
-        self.is_probed(network) && known.is_none_or(|own| own.paths.values().all(|path| !path.is_gateway))
+        self.is_probed(network) && known.is_none_or(|probed_network| probed_network.paths.values().all(|path| !path.is_gateway))
     }
 
     /// The networks that have the majority's fence only because they are older than the gateway's.
@@ -94,19 +94,19 @@ impl Compute {
 
     /// Whether its gateway may keep a server on the network, whatever becomes of its lease.
     pub fn is_kept_by_gateway(&self, server: &Server) -> bool {
-        self.needs_claims(server) && self.fence_of(server.id).is_some_and(|own| own.stage != FenceStage::Disarming)
+        self.needs_claims(server) && self.fence_of(server.id).is_some_and(|fence| fence.stage != FenceStage::Disarming)
     }
 
     /// Why its gateway should not fence a server.
     pub fn fence_gap(&self, server: &Server) -> Option<FenceGap> {
-        let first = server.profile.addresses().next().and_then(|own| self.network(&own.network));
+        let first = server.profile.addresses().next().and_then(|address| self.network(&address.network));
         let is_plain = |network: &ServerNetwork| {
             let routing = self.routing_of(network);
             !routing.is_routed && routing.on_move.is_none()
         };
         let is_switched =
             || self.forwards_of(server.id).is_none() && self.networks_of(&server.profile).all(is_plain);
-        let Some(network) = first.filter(|own| self.has_single_gateway(own) && is_switched()) else {
+        let Some(network) = first.filter(|server_network| self.has_single_gateway(server_network) && is_switched()) else {
             return Some(FenceGap::NoSingleGateway);
         };
         let (host, name) = (server.place.host, network.name.as_str());
@@ -121,15 +121,15 @@ impl Compute {
             return Some(FenceGap::GatewaySilent(host));
         }
         // A standby that phones do not reach takes nothing over, so it need not be heard.
-        let standbys = self.standbys(server).filter(|own| self.path_trouble(*own, network).is_none());
-        let gap = |own| match [self.hears(host, own, name), self.hears(own, host, name)] {
+        let standbys = self.standbys(server).filter(|host_id| self.path_trouble(*host_id, network).is_none());
+        let gap = |host_id| match [self.hears(host, host_id, name), self.hears(host_id, host, name)] {
             // Without the gateway's answers it could not claim the server.
-            _ if self.is_probe_unanswered(own, name) && self.down_since(own).is_none() => {
-                Some(FenceGap::GatewaySilent(own))
+            _ if self.is_probe_unanswered(host_id, name) && self.down_since(host_id).is_none() => {
+                Some(FenceGap::GatewaySilent(host_id))
             }
             // The silence of a host that is down says nothing about the network.
-            [Some(false), _] | [_, Some(false)] if self.down_since(own).is_none() => {
-                Some(FenceGap::Unheard(own))
+            [Some(false), _] | [_, Some(false)] if self.down_since(host_id).is_none() => {
+                Some(FenceGap::Unheard(host_id))
             }
             [Some(true), Some(true)] => None,
             _ => Some(FenceGap::Untested),
@@ -140,7 +140,7 @@ impl Compute {
     /// The stage that a server should begin now.
     fn next_stage(&self, server: &Server) -> Option<FenceStage> {
         let is_moving = || self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host());
-        let first = server.profile.addresses().next().map(|own| (&own.network, own.address));
+        let first = server.profile.addresses().next().map(|address| (&address.network, address.address));
         let next = match self.fence_of(server.id) {
             None => (self.is_leased(server) && self.fence_gap(server).is_none()).then_some(FenceStage::Arming),
             Some(fence) if fence.stage == FenceStage::Disarming => None,
@@ -161,7 +161,7 @@ impl Compute {
                 .fencing
                 .networks
                 .values()
-                .any(|own| own.has_answered && own.fence == NetworkFence::Gateway);
+                .any(|network| network.has_answered && network.fence == NetworkFence::Gateway);
         let all = self.servers().take_while(|_| is_of_use);
         all.filter_map(|server| Some((server.id, self.next_stage(server)?))).collect()
     }
@@ -203,16 +203,16 @@ impl Compute {
     /// Whether a standby could find a server silent, and claim it. That needs the gateway.
     pub(super) fn could_ask(&self, server: &Server, standby: HostId) -> bool {
         let fence = self.fence_of(server.id).filter(|_| self.needs_claims(server));
-        fence.is_none_or(|own| {
-            self.fault_since(standby, &HostFault::Uplink(own.network.clone())).is_none()
-                && !self.is_probe_unanswered(standby, &own.network)
+        fence.is_none_or(|fence| {
+            self.fault_since(standby, &HostFault::Uplink(fence.network.clone())).is_none()
+                && !self.is_probe_unanswered(standby, &fence.network)
         })
     }
 
     /// Whether a server's host is known not to hear the claims of a standby.
     pub(super) fn misses_claims_of(&self, server: &Server, standby: HostId) -> bool {
         self.fence_of(server.id)
-            .is_some_and(|own| self.hears(server.place.host, standby, &own.network) == Some(false))
+            .is_some_and(|fence| self.hears(server.place.host, standby, &fence.network) == Some(false))
     }
 }
 
@@ -234,7 +234,7 @@ impl Rules<'_> {
         let set = NetworkFenceSet { name: network.name.clone(), fence };
         // A first choice is written even if it changes nothing, so that an upgrade leaves it.
         let known = compute.fencing.networks.get(&network.name.to_ascii_lowercase());
-        let is_news = known.is_none_or(|own| !own.is_chosen || own.fence != fence);
+        let is_news = known.is_none_or(|network| !network.is_chosen || network.fence != fence);
         Ok(Vec::from_iter(is_news.then(|| set.into())))
     }
 
@@ -284,13 +284,13 @@ impl Rules<'_> {
     fn record_answers(&self, answers: &[(ServerId, HostId, Option<bool>)]) -> Vec<Event> {
         let (host, compute) = (self.command.origin.host, self.compute);
         let is_news = |(id, holder, answer): &&(ServerId, HostId, Option<bool>)| {
-            let known = compute.fencing.answers.get(id).and_then(|all| all.get(&host)).map(|own| own.0);
+            let known = compute.fencing.answers.get(id).and_then(|all| all.get(&host)).map(|entry| entry.0);
             let is_there = compute.server(*id).is_some_and(|server| server.place.host == *holder && *holder != host);
             known != *answer && is_there && compute.fence_of(*id).is_some()
         };
         let events = |answer| {
-            let all = answers.iter().take(FenceStageSet::MAX).filter(is_news).filter(|own| own.2 == answer);
-            let servers = Vec::from_iter(all.map(|own| own.0));
+            let all = answers.iter().take(FenceStageSet::MAX).filter(is_news).filter(|entry| entry.2 == answer);
+            let servers = Vec::from_iter(all.map(|entry| entry.0));
             (!servers.is_empty()).then(|| ServersAsked { host, servers, answer }.into())
         };
         [Some(true), Some(false), None].into_iter().filter_map(events).collect()
@@ -299,7 +299,7 @@ impl Rules<'_> {
 
 fn stage_events(next: &[(ServerId, FenceStage)]) -> Vec<Event> {
     let events = |stage| {
-        let ids = Vec::from_iter(next.iter().filter(|own| own.1 == stage).map(|own| own.0));
+        let ids = Vec::from_iter(next.iter().filter(|entry| entry.1 == stage).map(|entry| entry.0));
         Vec::from_iter(
             ids.chunks(FenceStageSet::MAX).map(|some| FenceStageSet { servers: some.to_vec(), stage }.into()),
         )

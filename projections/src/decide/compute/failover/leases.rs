@@ -53,7 +53,7 @@ impl Compute {
 
     /// The hosts that could take a server over, now or after a running job. A host may come twice.
     pub fn standbys<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = HostId> {
-        let sharing = self.sharing_hosts(server).map(|own| own.host);
+        let sharing = self.sharing_hosts(server).map(|recovery| recovery.host);
         self.replication_targets(server).map(|(host, _)| host).chain(sharing)
     }
 
@@ -91,7 +91,7 @@ impl Compute {
             && self.takeover_of(server).is_none()
             && self.replication_targets(server).all(is_harmless)
             && (self.needs_person(server, server.shared_failover())
-                || self.sharing_hosts(server).all(|own| self.is_away(own.host) || Some(own.host) == leaving))
+                || self.sharing_hosts(server).all(|recovery| self.is_away(recovery.host) || Some(recovery.host) == leaving))
     }
 
     /// Whether only a person could bring a server back from a silent host. Until all hosts are

@@ -90,14 +90,14 @@ impl Compute {
         for added in self.images.values_mut() {
             added.places = std::mem::take(&mut added.places)
                 .into_iter()
-                .map(|mut own| (follow(&mut own), own).1)
+                .map(|mut pool| (follow(&mut pool), pool).1)
                 .collect();
         }
-        self.routines.spent.retain(|own| own.place.host != former);
+        self.routines.spent.retain(|leftover| leftover.place.host != former);
         (self.datasets.values_mut().map(|dataset| &mut dataset.place))
-            .chain(self.sites.servers.values_mut().filter_map(|own| Some(&mut own.expected.as_mut()?.1)))
+            .chain(self.sites.servers.values_mut().filter_map(|server| Some(&mut server.expected.as_mut()?.1)))
             .for_each(|place| _ = follow(place));
-        self.change_forwards(|own| own.host == Some(former), |own| own.host.iter_mut().for_each(follow_id));
+        self.change_forwards(|forwards| forwards.host == Some(former), |forwards| forwards.host.iter_mut().for_each(follow_id));
         self.sites
             .by_name
             .values_mut()
@@ -108,18 +108,18 @@ impl Compute {
 
     /// Forwards at the address of a removed host go to the host that has that address now.
     pub(in crate::decide::compute) fn follow_addresses_of(&mut self, host: HostId, addresses: &[IpAddr]) {
-        let is_there = |own: &Forwards| own.host.is_some() && addresses.contains(&own.outside.address);
-        self.change_forwards(is_there, |own| own.host = Some(host));
+        let is_there = |forwards: &Forwards| forwards.host.is_some() && addresses.contains(&forwards.outside.address);
+        self.change_forwards(is_there, |forwards| forwards.host = Some(host));
     }
 
     /// A container is told its outside address, and the host confirms the change.
     pub(in crate::decide::compute) fn apply_renumbered(&mut self, event: &HostRenumbered) {
-        let new = |own: &Forwards| {
-            let change = event.changed.iter().find(|change| change.old == own.outside.address);
-            change.filter(|_| own.host == Some(event.host)).map(|change| change.new)
+        let new = |forwards: &Forwards| {
+            let change = event.changed.iter().find(|change| change.old == forwards.outside.address);
+            change.filter(|_| forwards.host == Some(event.host)).map(|change| change.new)
         };
-        let renumber = |own: &mut Forwards| own.outside.address = new(own).unwrap_or(own.outside.address);
-        for id in self.change_forwards(|own| new(own).is_some(), renumber) {
+        let renumber = |forwards: &mut Forwards| forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address);
+        for id in self.change_forwards(|forwards| new(forwards).is_some(), renumber) {
             if let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_on) {
                 (server.generation, server.is_reconciled, server.is_outdated) = (server.generation + 1, false, true);
             }

@@ -37,13 +37,13 @@ impl Compute {
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
         let is_only_there =
             |added: &&AddedImage| added.places.iter().map(|place| place.host == host).min() == Some(true);
-        let sources = self.sites().filter(|state| state.site.policy().is_some_and(|own| own.host == host));
+        let sources = self.sites().filter(|state| state.site.policy().is_some_and(|policy| policy.host == host));
         HostTies {
             copies: self.points().filter(|point| self.goes_with(point, host)).filter(is_copy).collect(),
             abandoned: self.abandoned_on(host).collect(),
             datasets: self
                 .datasets()
-                .filter(|own| own.place.host == host && !self.outlives_host(&own.name))
+                .filter(|dataset| dataset.place.host == host && !self.outlives_host(&dataset.name))
                 .collect(),
             schedules: self.plans().filter(is_target).collect(),
             images: self.images().filter(is_only_there).collect(),
@@ -80,7 +80,7 @@ impl Compute {
         self.fencing.forget_host(host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
-        let gone = self.leftovers.keys().filter(|own| own.place.host == host && !self.lies_in_image(own));
+        let gone = self.leftovers.keys().filter(|leftover| leftover.place.host == host && !self.lies_in_image(leftover));
         for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }
@@ -90,11 +90,11 @@ impl Compute {
         for (server, id, place) in Vec::from_iter(gone.map(|point| (point.server, point.id, point.place.clone()))) {
             self.forget_points(server, |point| point.id == id && point.place == place);
         }
-        let homeless = self.datasets().filter(|own| own.place.host == host && self.outlives_host(&own.name));
+        let homeless = self.datasets().filter(|dataset| dataset.place.host == host && self.outlives_host(&dataset.name));
         let new_places =
-            homeless.filter_map(|own| Some((own.name.clone(), self.other_pool_like(&own.place)?)));
+            homeless.filter_map(|dataset| Some((dataset.name.clone(), self.other_pool_like(&dataset.place)?)));
         for (dataset, place) in Vec::from_iter(new_places) {
-            self.datasets.entry(dataset.clone()).and_modify(|own| own.place = place);
+            self.datasets.entry(dataset.clone()).and_modify(|other_dataset| other_dataset.place = place);
             self.list_backups_at_dataset(&dataset);
         }
     }

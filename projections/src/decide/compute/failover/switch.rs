@@ -53,8 +53,8 @@ impl<'a> Rules<'a> {
         }
         self.require_active_host(server.place.host).and_then(|()| self.require_pool(to))?;
         let store = self.compute.pool(to).map(|pool| pool.kind.inner(server.profile.engine));
-        if let Some(own) = self.compute.store_of(server).filter(|own| Some(*own) != store) {
-            let own = own.name();
+        if let Some(kind) = self.compute.store_of(server).filter(|kind| Some(*kind) != store) {
+            let own = kind.name();
             return refuse(format!(
                 "takes no snapshots of {own}; use `palisade server export` and `import` for {name}"
             ));

@@ -16,7 +16,7 @@ use crate::decide::{Refused, SYSTEM};
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_address(&self, id: ServerId, request: NicRequest) -> Decided {
         let server = self.server_free_for_address_change(id)?;
-        let primary = server.profile.addresses().next().map(|own| own.network.as_str());
+        let primary = server.profile.addresses().next().map(|address| address.network.as_str());
         let network = self.usable_network(server, &request, primary)?;
         self.check_choice(network, &request)?;
         let mut after = server.profile.clone();
@@ -55,10 +55,10 @@ impl<'a> Rules<'a> {
         let stays = after.nics.iter_mut().find_map(|nic| {
             let may_stay =
                 on_bridge.map_or(may_bring_nic && nic.addresses.len() == 1, |number| number == nic.number);
-            nic.addresses.iter_mut().find(|own| own.address == old && may_stay)
+            nic.addresses.iter_mut().find(|address| address.address == old && may_stay)
         });
-        if let Some(own) = stays {
-            *own = self.choose_address(&server.profile, network, request.address)?;
+        if let Some(address) = stays {
+            *address = self.choose_address(&server.profile, network, request.address)?;
         } else {
             after = spec_without_address(&after, old);
             self.give_address(&mut after, network, &request, 0)?;
@@ -110,23 +110,23 @@ impl<'a> Rules<'a> {
 }
 
 fn network_of(server: &Server, address: IpAddr) -> Result<&str, Refused> {
-    let own = server.profile.addresses().find(|own| own.address == address);
+    let own = server.profile.addresses().find(|nic_address| nic_address.address == address);
     let name = &server.profile.name;
     let advice = || format!("is no address of {name}; `palisade server show {name}` lists them");
-    own.map(|own| own.network.as_str())
+    own.map(|nic_address| nic_address.network.as_str())
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }
 
 fn spec_without_address(spec: &ServerSpec, address: IpAddr) -> ServerSpec {
     let mut spec = spec.clone();
-    spec.nics.iter_mut().for_each(|nic| nic.addresses.retain(|own| own.address != address));
+    spec.nics.iter_mut().for_each(|nic| nic.addresses.retain(|nic_address| nic_address.address != address));
     spec.nics.retain(|nic| !nic.addresses.is_empty());
     spec
 }
 
 /// The events that give each address of a server the server's name, so that attacks show it.
 pub(in crate::decide::compute) fn name_all_endpoints(spec: &ServerSpec) -> Vec<Event> {
-    name_endpoints(spec, spec.addresses().map(|own| own.address))
+    name_endpoints(spec, spec.addresses().map(|address| address.address))
 }
 
 fn name_endpoints(spec: &ServerSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {

@@ -21,7 +21,7 @@ fn overlap(one: AllowedAddress, other: AllowedAddress) -> bool {
 }
 
 fn ip_addresses(spec: &ServerSpec) -> impl Iterator<Item = AllowedAddress> {
-    spec.addresses().map(|own| AllowedAddress::Range(own.address.into()))
+    spec.addresses().map(|address| AllowedAddress::Range(address.address.into()))
 }
 
 impl Server {
@@ -54,14 +54,14 @@ impl Compute {
     }
 
     fn covers_a_network(&self, address: AllowedAddress) -> bool {
-        matches!(address, AllowedAddress::Range(range) if self.networks().any(|own| range.contains(&own.range)))
+        matches!(address, AllowedAddress::Range(range) if self.networks().any(|network| range.contains(&network.range)))
     }
 
     /// The further addresses of all servers within a network's range.
     pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
         let all = self.servers().flat_map(|server| self.further_addresses(server));
         let ranges =
-            all.filter_map(|own| if let AllowedAddress::Range(range) = own { Some(range) } else { None });
+            all.filter_map(|address| if let AllowedAddress::Range(range) = address { Some(range) } else { None });
         IpNet::aggregate(&ranges.filter(|range| network.contains(range)).collect())
     }
 
@@ -73,7 +73,7 @@ impl Compute {
             ip_addresses(&server.profile)
                 .chain(macs)
                 .chain(self.further_addresses(server))
-                .any(|own| overlap(own, address))
+                .any(|allowed_address| overlap(allowed_address, address))
         });
         holder.filter(|_| !self.covers_a_network(address))
     }
@@ -95,7 +95,7 @@ impl Rules<'_> {
         after: &ServerSpec,
     ) -> Result<(), Refused> {
         let is_new =
-            |address: &&AllowedAddress| before.is_none_or(|own| !own.allowed_addresses().contains(address));
+            |address: &&AllowedAddress| before.is_none_or(|spec| !spec.allowed_addresses().contains(address));
         let mut new = after.allowed_addresses().iter().filter(is_new).filter(|_| !self.is_provider());
         let name = &before.unwrap_or(after).name;
         let shared = new.find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));

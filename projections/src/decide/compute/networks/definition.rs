@@ -70,7 +70,7 @@ impl Compute {
 
     /// The network of each address of a server; networks that no longer exist are skipped.
     pub fn networks_of(&self, spec: &ServerSpec) -> impl Iterator<Item = &ServerNetwork> {
-        spec.addresses().filter_map(|own| self.network(&own.network))
+        spec.addresses().filter_map(|address| self.network(&address.network))
     }
 }
 
@@ -201,7 +201,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_network(&self, name: &str) -> Decided {
         let ServerNetwork { name, range, .. } = self.network(name)?.clone();
         self.rights.require(Privilege::StorageEdit)?;
-        if self.compute.servers().any(|server| server.profile.addresses().any(|own| own.network == name)) {
+        if self.compute.servers().any(|server| server.profile.addresses().any(|address| address.network == name)) {
             return Err(Refused::InUse(name, "virtual servers"));
         }
         if self.compute.holders().any(|(address, _)| range.contains(&address)) {

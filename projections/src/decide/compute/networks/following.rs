@@ -160,9 +160,9 @@ impl Compute {
     /// The networks of these cards, and that of their server's outside address.
     fn networks_reaching<'a>(&'a self, nics: &[Nic]) -> impl Iterator<Item = &'a ServerNetwork> {
         let outside =
-            self.forwards().filter(move |(server, own)| own.host.is_none() && server.profile.nics == nics);
-        let own = nics.iter().flat_map(|nic| &nic.addresses).filter_map(|own| self.network(&own.network));
-        own.chain(outside.filter_map(|(_, own)| self.network_with(own.outside.address)))
+            self.forwards().filter(move |(server, forwards)| forwards.host.is_none() && server.profile.nics == nics);
+        let own = nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
+        own.chain(outside.filter_map(|(_, forwards)| self.network_with(forwards.outside.address)))
     }
 
     /// A network whose addresses would follow these cards to other hosts, but not to this one.
@@ -189,7 +189,7 @@ impl Compute {
             AddressFailover::Switch | AddressFailover::Bgp | AddressFailover::Hook => None,
         };
         let outside =
-            forwards.filter(|own| own.host.is_none()).and_then(|own| self.network_with(own.outside.address));
+            forwards.filter(|forwards| forwards.host.is_none()).and_then(|forwards| self.network_with(forwards.outside.address));
         let networks = self.networks_of(&server.profile).chain(outside);
         let mut found = Vec::from_iter(networks.filter_map(|network| Some((warning(network)?, network))));
         found.dedup();
@@ -227,15 +227,15 @@ impl Compute {
 
     /// Whether a failover to this host would leave the server's address or its neighbours behind.
     pub(in crate::decide::compute) fn would_be_cut_off(&self, server: &Server, to: HostId) -> bool {
-        let stays = |other: &Server| self.recoveries(other).all(|own| own.host != to);
+        let stays = |other: &Server| self.recoveries(other).all(|recovery| recovery.host != to);
         let mut parted = self.networks_of(&server.profile).filter(|network| self.ends_at_each_host(network));
         parted.any(|network| self.awaits_bridge(network) || self.neighbours(server, network).any(stays))
     }
 
     /// An address that does not lead to its server although that runs, and why.
     pub fn unreachable(&self, server: &Server) -> Option<(IpAddr, Unreachable)> {
-        let outside = self.forwards_of(server.id).map(|own| own.outside.address);
-        let mut addresses = server.profile.addresses().map(|own| own.address).chain(outside);
+        let outside = self.forwards_of(server.id).map(|forwards| forwards.outside.address);
+        let mut addresses = server.profile.addresses().map(|address| address.address).chain(outside);
         (outside.zip(self.trouble_of_forwards(server)))
             .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
             .filter(|_| self.state_of(server) == ServerPhase::Running)
@@ -254,13 +254,13 @@ impl Compute {
     }
 
     fn dependence(&self, server: &Server, host: HostId) -> Option<(IpAddr, Dependence)> {
-        if let Some(own) = server.forwards().filter(|own| self.forwarding_host(own) == Some(host)) {
-            let why = if own.host.is_some() { Dependence::ForwardAtHost } else { Dependence::SharedAddress };
-            return Some((own.outside.address, why));
+        if let Some(forwards) = server.forwards().filter(|forwards| self.forwarding_host(forwards) == Some(host)) {
+            let why = if forwards.host.is_some() { Dependence::ForwardAtHost } else { Dependence::SharedAddress };
+            return Some((forwards.outside.address, why));
         }
         server.former_place.as_ref().filter(|former| former.host == host)?;
-        let outside = server.forwards().map(|own| own.outside.address);
-        server.profile.addresses().map(|own| own.address).chain(outside).find_map(|address| {
+        let outside = server.forwards().map(|forwards| forwards.outside.address);
+        server.profile.addresses().map(|address| address.address).chain(outside).find_map(|address| {
             let why =
                 match (self.follows(self.network_with(address)?), &self.routes.holders.get(&address)?.hook) {
                     (AddressFailover::Hook, None) => Dependence::HookPending,

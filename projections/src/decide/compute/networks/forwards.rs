@@ -39,7 +39,7 @@ impl Compute {
 
     /// The servers with forwards at this address.
     pub fn servers_behind(&self, address: IpAddr) -> impl Iterator<Item = &Server> {
-        self.forwards().filter(move |(_, own)| own.outside.address == address).map(|(server, _)| server)
+        self.forwards().filter(move |(_, forwards)| forwards.outside.address == address).map(|(server, _)| server)
     }
 
     /// The address to which a server's forwards lead: its first one of IPv4, whose gateway gets the
@@ -52,7 +52,7 @@ impl Compute {
         &self,
         spec: &ServerSpec,
     ) -> Option<(&ServerNetwork, IpAddr)> {
-        let first = spec.addresses().find(|own| own.address.is_ipv4())?;
+        let first = spec.addresses().find(|address| address.address.is_ipv4())?;
         let network = self.network(&first.network)?;
         (self.has_tunnel(network) && !self.routing_of(network).is_routed).then_some((network, first.address))
     }
@@ -126,7 +126,7 @@ impl<'a> Rules<'a> {
         let subject = self.server_for_forwards(id)?.subject();
         let removed = self.compute.forwards_of(id).and_then(|Forwards { outside, host }| {
             let forward =
-                *outside.forwards.iter().find(|own| (own.protocol, own.ports) == (protocol, ports))?;
+                *outside.forwards.iter().find(|other_forward| (other_forward.protocol, other_forward.ports) == (protocol, ports))?;
             Some(vec![
                 ForwardSet { subject, at: outside.address, host: *host, forward, is_added: false }.into(),
             ])
@@ -144,8 +144,8 @@ impl<'a> Rules<'a> {
         let hosts = &self.model.hosts;
         let own = hosts
             .addresses()
-            .filter(|own| own.is_ipv4() && !own.is_loopback() && hosts.owner(*own) == Some(host));
-        own.min_by_key(|own| matches!(own, IpAddr::V4(own) if own.is_private())).ok_or_else(|| {
+            .filter(|address| address.is_ipv4() && !address.is_loopback() && hosts.owner(*address) == Some(host));
+        own.min_by_key(|address| matches!(address, IpAddr::V4(address) if address.is_private())).ok_or_else(|| {
             Refused::invalid(
                 "at",
                 "",
@@ -187,7 +187,7 @@ impl<'a> Rules<'a> {
         is_at_host: bool,
     ) -> Result<(), Refused> {
         let of_cluster = self.model.members().filter_map(|member| Some((protocol, member.peer?.port())));
-        let taken = of_cluster.chain(HOST_PORTS).find(|(own, port)| *own == protocol && ports.has(*port));
+        let taken = of_cluster.chain(HOST_PORTS).find(|(other_protocol, port)| *other_protocol == protocol && ports.has(*port));
         let end = if is_at_host { FIRST_LOCAL_PORT } else { NAT_PORTS.first };
         let advice = if ports.first == 0 || ports.last < ports.first {
             "is no port or range, such as 5060 or 10000-10199".to_owned()
@@ -214,8 +214,8 @@ impl<'a> Rules<'a> {
         new: Forward,
         at: IpAddr,
     ) -> Result<(), Refused> {
-        for (server, own) in self.compute.forwards().filter(|(_, own)| own.outside.address == at) {
-            if let Some(old) = own.outside.forwards.iter().find(|old| collides(**old, new, server.id == id)) {
+        for (server, forwards) in self.compute.forwards().filter(|(_, forwards)| forwards.outside.address == at) {
+            if let Some(old) = forwards.outside.forwards.iter().find(|old| collides(**old, new, server.id == id)) {
                 let (ports, holder) = (old.to_ports(), self.describe_server_for_caller(server));
                 let advice =
                     format!("overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports");

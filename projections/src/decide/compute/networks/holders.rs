@@ -53,8 +53,8 @@ impl Compute {
 
     /// How many other hosts repeat a hook.
     pub fn others_with_failing_hooks(&self, host: HostId) -> u32 {
-        let failing = self.routes.holders.values().filter(|own| matches!(own.hook, Some(Err(_))));
-        let others = failing.map(|own| own.host).filter(|own| *own != host && !self.is_away(*own));
+        let failing = self.routes.holders.values().filter(|holder| matches!(holder.hook, Some(Err(_))));
+        let others = failing.map(|holder| holder.host).filter(|host_id| *host_id != host && !self.is_away(*host_id));
         let count = BTreeSet::from_iter(others).len();
         count.try_into().unwrap_or(u32::MAX)
     }
@@ -117,19 +117,19 @@ impl Compute {
 
     pub(in crate::decide::compute) fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
         let generation = self.revision();
-        for (_, holder) in self.routes.holders.iter_mut().filter(|(address, own)| is_meant(**address, own)) {
+        for (_, holder) in self.routes.holders.iter_mut().filter(|(address, other_holder)| is_meant(**address, other_holder)) {
             (holder.generation, holder.hook) = (generation, None);
         }
     }
 
     fn follow_server(&mut self, id: ServerId) {
-        let is_moved = |own: &&NicAddress| {
-            let routing = self.routes.networks.get(&own.network.to_ascii_lowercase());
+        let is_moved = |address: &&NicAddress| {
+            let routing = self.routes.networks.get(&address.network.to_ascii_lowercase());
             routing.is_some_and(|routing| routing.is_routed || routing.on_move.is_some())
         };
         let all = self.server(id).into_iter().flat_map(|server| server.profile.addresses());
-        let own = Vec::from_iter(all.filter(is_moved).map(|own| own.address));
-        let outside = self.forwards_of(id).filter(|own| own.host.is_none()).map(|own| own.outside.address);
+        let own = Vec::from_iter(all.filter(is_moved).map(|address| address.address));
+        let outside = self.forwards_of(id).filter(|forwards| forwards.host.is_none()).map(|forwards| forwards.outside.address);
         let held = self.holders().filter(|(_, holder)| holder.server == id).map(|(address, _)| address);
         for address in Vec::from_iter(held.chain(outside).chain(own.iter().copied())) {
             let before = self.routes.holders.remove(&address);
@@ -137,7 +137,7 @@ impl Compute {
             // Its host may not have heard yet that a server has lost its forwards.
             let last = before.as_ref().and_then(|before| self.server(before.server));
             let unconfirmed = last.filter(|server| !is_elsewhere(server) && may_run(server) && !server.is_reconciled);
-            let is_behind = |server: &&Server| server.forwards().is_some_and(|own| own.outside.address == address);
+            let is_behind = |server: &&Server| server.forwards().is_some_and(|forwards| forwards.outside.address == address);
             let chosen = match own.contains(&address) {
                 true => self.server(id),
                 false if unconfirmed.is_some() => unconfirmed,
@@ -166,7 +166,7 @@ impl Rules<'_> {
         limit: Option<u32>,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
-        let is_named = self.compute.routes.networks.values().any(|own| own.on_move.as_ref() == Some(&hook));
+        let is_named = self.compute.routes.networks.values().any(|network| network.on_move.as_ref() == Some(&hook));
         (is_named && self.compute.is_hook_limit_unrecorded(host, &hook, limit))
             .then(|| vec![HookLimitFound { host, hook, requests_an_hour: limit }.into()])
     }

@@ -44,7 +44,7 @@ impl Compute {
         // restored, so such addresses are assigned last.
         let of_absent = self.points().filter(|point| self.server(point.server).is_none());
         let awaited =
-            BTreeSet::from_iter(of_absent.flat_map(|point| point.profile.addresses()).map(|own| own.address));
+            BTreeSet::from_iter(of_absent.flat_map(|point| point.profile.addresses()).map(|address| address.address));
         let is_unknown = |address: &IpAddr| !self.retired.contains(address) && !awaited.contains(address);
         let first = free.next()?;
         [first].into_iter().chain(free).find(is_unknown).or(Some(first))
@@ -116,7 +116,7 @@ impl Rules<'_> {
         network: &ServerNetwork,
         wanted: Option<IpAddr>,
     ) -> Result<NicAddress, Refused> {
-        let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
+        let taken = self.model.hosts.addresses().chain(spec.addresses().map(|address| address.address));
         let taken = taken.chain(self.foreign_addresses());
         let address = match wanted {
             Some(address) => self.check_address(spec, network, address)?,
@@ -129,8 +129,8 @@ impl Rules<'_> {
     }
 
     pub(super) fn is_on_bridge(&self, nic: &Nic, network: &ServerNetwork) -> bool {
-        let own = nic.addresses.first().and_then(|own| self.compute.network(&own.network));
-        own.is_some_and(|own| self.compute.share_link(own, network))
+        let own = nic.addresses.first().and_then(|address| self.compute.network(&address.network));
+        own.is_some_and(|server_network| self.compute.share_link(server_network, network))
     }
 
     /// Whether the caller owns a network, and all others that share its bridge and VLAN.
@@ -182,18 +182,18 @@ impl Rules<'_> {
         addresses: OldAddresses,
     ) -> Result<ServerSpec, Refused> {
         let mut spec = ServerSpec { nics: Vec::new(), ..old.clone() };
-        let mut former = old.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |own| (nic, own)));
+        let mut former = old.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
         let Some((primary, first)) = former.next() else {
             return self.give_first_address(&mut spec, request).map(|()| spec);
         };
-        let reuse = |spec: &ServerSpec, nic: &Nic, own: &NicAddress, network: &ServerNetwork| {
+        let reuse = |spec: &ServerSpec, nic: &Nic, address: &NicAddress, network: &ServerNetwork| {
             let is_wanted =
-                addresses != OldAddresses::Replaced && network.name.eq_ignore_ascii_case(&own.network);
+                addresses != OldAddresses::Replaced && network.name.eq_ignore_ascii_case(&address.network);
             let taken_over = if let OldAddresses::KeptForTakeover(id) = addresses { Some(id) } else { None };
             let is_free =
                 |old: &IpAddr| !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over);
-            let address = self.check_address(spec, network, own.address).ok().filter(is_free);
-            let has_nic = spec.nics.iter().any(|own| own.mac == nic.mac || self.is_on_bridge(own, network));
+            let address = self.check_address(spec, network, address.address).ok().filter(is_free);
+            let has_nic = spec.nics.iter().any(|other_nic| other_nic.mac == nic.mac || self.is_on_bridge(other_nic, network));
             // The original may be the machine that answers, with the same MAC address.
             let is_mac_free = !has_nic && !self.is_foreign_mac(nic.mac);
             let mac = if is_mac_free { self.check_mac(nic.mac, None).ok() } else { None };
@@ -215,9 +215,9 @@ impl Rules<'_> {
         // that it cannot reach the old bridge.
         let has_left =
             self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
-        for (nic, own) in former.filter(|(nic, _)| !has_left || nic.number != primary.number) {
-            if let Some(network) = self.former_network(&own.network, &old.customer) {
-                let request = reuse(&spec, nic, own, network);
+        for (nic, address) in former.filter(|(nic, _)| !has_left || nic.number != primary.number) {
+            if let Some(network) = self.former_network(&address.network, &old.customer) {
+                let request = reuse(&spec, nic, address, network);
                 self.give_address(&mut spec, network, &request, nic.number)?;
             }
         }

@@ -80,7 +80,7 @@ impl Compute {
 
     /// Whether the broadcasts of `peer` reach `host` on a network; `None`: that is untested.
     pub fn hears(&self, host: HostId, peer: HostId, network: &str) -> Option<bool> {
-        self.path_of(host, network)?.peers.iter().find(|(own, _)| *own == peer).map(|(_, is_heard)| *is_heard)
+        self.path_of(host, network)?.peers.iter().find(|(host_id, _)| *host_id == peer).map(|(_, is_heard)| *is_heard)
     }
 
     /// Why phones would not reach a guest of a network on a host.
@@ -92,9 +92,9 @@ impl Compute {
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase())?;
         let path = known.paths.get(&host).filter(|_| self.is_probed(network))?;
         // The hosts that have an address of the network, or else its servers, show where it is.
-        let has_addresses = known.paths.values().any(|own| own.has_address);
-        let is_inside = |host: HostId, own: &GuestPath| match has_addresses {
-            true => own.has_address,
+        let has_addresses = known.paths.values().any(|guest_path| guest_path.has_address);
+        let is_inside = |host: HostId, guest_path: &GuestPath| match has_addresses {
+            true => guest_path.has_address,
             false => self.servers_on(network).any(|server| server.place.host == host),
         };
         let is_elsewhere = |(peer, its): (&HostId, &GuestPath)| {
@@ -123,7 +123,7 @@ impl Compute {
         verdict: Option<ProbeVerdict>,
     ) -> Option<Report> {
         let is_blocked =
-            self.path_trouble(host, network).is_some_and(|own| own != PathTrouble::GatewaySilent);
+            self.path_trouble(host, network).is_some_and(|trouble| trouble != PathTrouble::GatewaySilent);
         let is_silent = verdict.is_some_and(|verdict| self.is_loss(network, verdict));
         let awaits_agent = self.has_gateway_answered(network)
             && self.is_probe_unanswered(host, &network.name)

@@ -53,7 +53,7 @@ impl Compute {
             }
         };
         let controls =
-            BTreeSet::from_iter((1..=4).filter_map(at_fifth).filter(|own| *own != network.gateway));
+            BTreeSet::from_iter((1..=4).filter_map(at_fifth).filter(|address| *address != network.gateway));
         Vec::from_iter(controls)
     }
 

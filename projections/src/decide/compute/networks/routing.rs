@@ -67,7 +67,7 @@ impl Compute {
     fn tunnel_for(&self, bridge: &str) -> u16 {
         let taken = BTreeSet::from_iter(self.routes.networks.values().map(|routing| routing.tunnel));
         let known =
-            self.networks_on(bridge).map(|network| self.routing_of(network).tunnel).find(|own| *own != 0);
+            self.networks_on(bridge).map(|network| self.routing_of(network).tunnel).find(|candidate| *candidate != 0);
         known.or_else(|| (1..u16::MAX).find(|number| !taken.contains(number))).unwrap_or(u16::MAX)
     }
 }
@@ -165,7 +165,7 @@ impl Rules<'_> {
             return Err(Refused::invalid("span", &network.name, "is routed, and so always spans the hosts"));
         }
         let mut inside = self.compute.forwards().filter_map(|(server, _)| self.compute.inside_address(server));
-        match inside.any(|(own, _)| own == network) {
+        match inside.any(|(server_network, _)| server_network == network) {
             true => Err(Refused::InUse(network.name.clone(), "forwards")),
             false => Ok(()),
         }

@@ -103,7 +103,7 @@ impl Compute {
         #[cfg(bug = "failover_without_room")]
         let wanted = if log_format::planted::is_on("failover_without_room") { 0 } else { wanted };
         self.bookable_memory(place.host).is_none_or(|bookable| wanted <= bookable)
-            && self.capacity_of(place.host).is_none_or(|own| spec.memory_bytes <= own.memory_bytes)
+            && self.capacity_of(place.host).is_none_or(|capacity| spec.memory_bytes <= capacity.memory_bytes)
             && !self.room_in(place).is_some_and(is_full)
     }
 

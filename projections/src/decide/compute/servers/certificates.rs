@@ -83,7 +83,7 @@ impl<'a> Rules<'a> {
         // A name that was taken away during its order must not get a key.
         let is_wanted = |server: &Option<Subject>, names: &[String]| {
             let owner = |name: &String| Some(self.compute.certificate(name)?.server.map(|server| server.id));
-            names.iter().all(|name| owner(name) == Some(server.as_ref().map(|own| own.id)))
+            names.iter().all(|name| owner(name) == Some(server.as_ref().map(|subject| subject.id)))
         };
         match asked {
             CertificateCommand::SetAccount(set) => {
@@ -93,17 +93,17 @@ impl<'a> Rules<'a> {
             CertificateCommand::Add(name, server_id) => self.add_certificate(plain_dns_name(&name), server_id),
             CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
             CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
-            CertificateCommand::Issued(own) => {
-                let server = own.server.as_ref().and_then(|server| self.compute.server(server.id));
+            CertificateCommand::Issued(certificate_issued) => {
+                let server = certificate_issued.server.as_ref().and_then(|server| self.compute.server(server.id));
                 let is_foreign = |server: &Server| {
-                    own.names.iter().any(|name| self.compute.is_name_of_another(name, &server.profile.customer))
+                    certificate_issued.names.iter().any(|name| self.compute.is_name_of_another(name, &server.profile.customer))
                 };
-                report(is_wanted(&own.server, &own.names) && !server.is_some_and(is_foreign), own.into())
+                report(is_wanted(&certificate_issued.server, &certificate_issued.names) && !server.is_some_and(is_foreign), certificate_issued.into())
             }
-            CertificateCommand::Rescheduled(own) => {
+            CertificateCommand::Rescheduled(renewal_rescheduled) => {
                 let known =
-                    own.names.iter().find_map(|name| self.compute.certificate(name)?.record.issued.as_ref());
-                report(known.is_some_and(|known| known.serial == own.serial), own.into())
+                    renewal_rescheduled.names.iter().find_map(|name| self.compute.certificate(name)?.record.issued.as_ref());
+                report(known.is_some_and(|known| known.serial == renewal_rescheduled.serial), renewal_rescheduled.into())
             }
             CertificateCommand::Noted(noted) => {
                 let is_news = self.compute.certificate_of(noted.subject.id).is_some_and(|known| {
@@ -115,13 +115,13 @@ impl<'a> Rules<'a> {
             CertificateCommand::Revoked(revoked) => {
                 report(self.compute.has_noted(revoked.subject.id, &revoked.serial), revoked.into())
             }
-            CertificateCommand::Failed(own) => report(is_wanted(&own.server, &own.names), own.into()),
-            CertificateCommand::Installed(own) => {
+            CertificateCommand::Failed(certificate_failed) => report(is_wanted(&certificate_failed.server, &certificate_failed.names), certificate_failed.into()),
+            CertificateCommand::Installed(certificate_installed) => {
                 let is_news = |known: Certificate<'_>| {
-                    known.server.is_some_and(|server| server.condition.1 == own.run)
-                        && known.installed() != Some(&own)
+                    known.server.is_some_and(|server| server.condition.1 == certificate_installed.run)
+                        && known.installed() != Some(&certificate_installed)
                 };
-                report(self.compute.certificate_of(own.subject.id).is_some_and(is_news), own.into())
+                report(self.compute.certificate_of(certificate_installed.subject.id).is_some_and(is_news), certificate_installed.into())
             }
         }
     }
@@ -149,7 +149,7 @@ impl<'a> Rules<'a> {
         let (before, mut withdrawn) =
             (self.compute.certificate_names(&customer), self.compute.certificate_additions());
         withdrawn.retain(|CertificateChanged { server, name, .. }| {
-            server.as_ref().is_some_and(|own| own.customer == customer)
+            server.as_ref().is_some_and(|subject| subject.customer == customer)
                 && is_among(before, name)
                 && !is_among(&names, name)
         });
@@ -158,7 +158,7 @@ impl<'a> Rules<'a> {
         }
         let removals = withdrawn
             .into_iter()
-            .map(|own| CertificateChanged { change: CertificateChange::Remove, ..own }.into());
+            .map(|certificate_changed| CertificateChanged { change: CertificateChange::Remove, ..certificate_changed }.into());
         Ok(removals
             .chain((before != names).then(|| CertificateNamesGiven { customer, names }.into()))
             .collect())
@@ -186,7 +186,7 @@ impl<'a> Rules<'a> {
             return missing(&foreign_name_text(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|server| server.id) == id;
-        let count: usize = self.compute.certificates().filter(is_own).map(|own| own.names.len()).sum();
+        let count: usize = self.compute.certificates().filter(is_own).map(|certificate| certificate.names.len()).sum();
         match self.compute.certificate(&name) {
             Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
             // The same command tries again after a failure.
@@ -201,8 +201,8 @@ impl<'a> Rules<'a> {
 
     fn change_certificate(&self, typed: &str, change: CertificateChange) -> Decided {
         let name = plain_dns_name(typed);
-        let is_seen = |own: &Certificate<'_>| {
-            self.rights.reaches(own.server.map_or(SYSTEM, |server| &server.profile.customer))
+        let is_seen = |certificate: &Certificate<'_>| {
+            self.rights.reaches(certificate.server.map_or(SYSTEM, |server| &server.profile.customer))
         };
         let known = self.compute.certificate(&name).filter(is_seen);
         let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;

@@ -48,15 +48,15 @@ impl Compute {
     pub(in crate::decide::compute) fn has_work_for_kept_data(&self, now: Timestamp) -> bool {
         let is_due = |kept: &KeptServer| kept.until <= now || self.point_of_kept(kept).is_none();
         self.kept.servers.values().any(is_due)
-            || self.kept_customers().any(|own| own.stage != CustomerStage::Removed || own.until <= now)
+            || self.kept_customers().any(|customer| customer.stage != CustomerStage::Removed || customer.until <= now)
     }
 
     /// The removal of a volume for which a deleted server's return has to wait.
     fn awaited_for(&self, kept: &KeptServer) -> Option<&Leftover> {
         let host = self.point_of_kept(kept).map(|point| point.place.host);
-        self.leftovers.keys().filter(|own| own.server == kept.server.id).find(|own| {
-            own.remains.kept_as() == Some(kept.point)
-                || (Some(own.place.host) == host && !matches!(own.remains, LeftoverKind::Snapshot(_)))
+        self.leftovers.keys().filter(|leftover| leftover.server == kept.server.id).find(|leftover| {
+            leftover.remains.kept_as() == Some(kept.point)
+                || (Some(leftover.place.host) == host && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
         })
     }
 }
@@ -136,7 +136,7 @@ impl<'a> Rules<'a> {
         events.extend(newest.map(|point| ServerKept { subject: server.subject(), point, until }.into()));
         events.push(ServerRemoved { subject: server.subject() }.into());
         events.extend(self.pass_schedules_to_successor(server));
-        events.extend(self.unname_endpoints(server.profile.addresses().map(|own| own.address)));
+        events.extend(self.unname_endpoints(server.profile.addresses().map(|address| address.address)));
     }
 
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.

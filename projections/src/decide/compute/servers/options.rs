@@ -303,15 +303,15 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<&'static st
         (ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others), _) => {
             (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
         }
-        (ServerOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
-        (ServerOption::TrunkPrefixes(own), _) => (!TrunkPrefixes::are_sound(&own.0)).then_some(NO_PREFIXES),
+        (ServerOption::AlwaysCall(always_called), _) => (AlwaysCalled::MAX < always_called.0.len()).then_some("are more than 64"),
+        (ServerOption::TrunkPrefixes(prefixes), _) => (!TrunkPrefixes::are_sound(&prefixes.0)).then_some(NO_PREFIXES),
         (ServerOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
-        (ServerOption::Reachability(own), _) => reachability_error(own),
+        (ServerOption::Reachability(reachability), _) => reachability_error(reachability),
         (ServerOption::Ports(ports), _) => ports_error(ports),
         (ServerOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }
-        (ServerOption::AllowedAddresses(own), _) => allowed_addresses_error(&own.0),
+        (ServerOption::AllowedAddresses(addresses), _) => allowed_addresses_error(&addresses.0),
     }
 }
 

@@ -13,17 +13,17 @@ impl Compute {
     /// The image of a server in this shared pool that some host has yet to inherit.
     pub fn image_to_inherit(&self, server: ServerId, pool: &PoolRef) -> Option<&Leftover> {
         self.is_shared(pool).then_some(())?;
-        self.leftovers.keys().find(|own| {
-            own.server == server
-                && matches!(own.remains, LeftoverKind::Image(..))
-                && self.is_same_shared_pool(&own.place, pool)
+        self.leftovers.keys().find(|leftover| {
+            leftover.server == server
+                && matches!(leftover.remains, LeftoverKind::Image(..))
+                && self.is_same_shared_pool(&leftover.place, pool)
         })
     }
 
     /// Who would get a server's image from this place; `None`: no other host has that pool.
     fn next_holder(&self, server: ServerId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
-            self.image_to_inherit(server, place).is_some_and(|own| own.place == *other)
+            self.image_to_inherit(server, place).is_some_and(|leftover| leftover.place == *other)
                 || self.snapshots_at(server, other).next().is_some()
         };
         let others = self.hosts_sharing(place).map(|other| other.place());
@@ -35,13 +35,13 @@ impl Compute {
     pub fn orphans(&self) -> BTreeSet<(ServerId, PoolRef)> {
         let has_ceph = |host: &HostId| {
             self.host(*host)
-                .is_some_and(|own| own.capabilities.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
+                .is_some_and(|host| host.capabilities.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
         };
         if !self.removed.iter().any(has_ceph) {
             return BTreeSet::new();
         }
         let points = self.points_in_pools().map(|point| (point.server, &point.place));
-        let all = points.chain(self.leftovers.keys().map(|own| (own.server, &own.place)));
+        let all = points.chain(self.leftovers.keys().map(|leftover| (leftover.server, &leftover.place)));
         // An open job may turn back to its image. Its end passes the image on.
         let is_needed = |server, place: &PoolRef| {
             self.open_tasks().any(|task| task.server() == Some(server) && task.at == *place && task.has_own_epoch())
@@ -69,14 +69,14 @@ impl Compute {
         if !self.is_ownerless(server, place) {
             return;
         }
-        let has_data = self.leftovers.keys().any(|own| own.server == server && own.place == *place)
+        let has_data = self.leftovers.keys().any(|leftover| leftover.server == server && leftover.place == *place)
             || self.snapshots_at(server, place).next().is_some();
-        let is_used = self.server(server).is_some_and(|own| self.is_same_shared_pool(&own.place, place));
+        let is_used = self.server(server).is_some_and(|other_server| self.is_same_shared_pool(&other_server.place, place));
         if has_data && !is_used {
             let Some(next_holder) = self.next_holder(server, place) else { return };
             self.move_snapshots(server, place, &next_holder);
             let (point, task) = self.take_volumes(server, place, &next_holder).unzip();
-            let epoch = self.server(server).map_or(Epoch::new(u64::MAX), |own| own.epoch);
+            let epoch = self.server(server).map_or(Epoch::new(u64::MAX), |other_server| other_server.epoch);
             let image = Leftover { place: next_holder, server, remains: LeftoverKind::Image(epoch, point) };
             self.leftovers.insert(image, task.flatten());
         }
@@ -84,7 +84,7 @@ impl Compute {
     }
 
     fn forget_image(&mut self, server: ServerId, place: &PoolRef) {
-        let is_inside = |own: &&Leftover| own.server == server && own.place == *place;
+        let is_inside = |leftover: &&Leftover| leftover.server == server && leftover.place == *place;
         for leftover in Vec::from_iter(self.leftovers.keys().filter(is_inside).cloned()) {
             self.forget_leftover(&leftover);
         }
@@ -108,11 +108,11 @@ impl Compute {
         next_holder: &PoolRef,
     ) -> Option<(RecoveryPointId, Option<TaskId>)> {
         let is_passed_on =
-            |own: &Leftover| own.place == *next_holder && matches!(own.remains, LeftoverKind::Image(..));
+            |leftover: &Leftover| leftover.place == *next_holder && matches!(leftover.remains, LeftoverKind::Image(..));
         let taken = self
             .leftovers
-            .extract_if(.., |own, _| own.server == server && (own.place == *place || is_passed_on(own)));
-        taken.filter_map(|(own, task)| Some((own.remains.kept_as()?, task))).last()
+            .extract_if(.., |leftover, _| leftover.server == server && (leftover.place == *place || is_passed_on(leftover)));
+        taken.filter_map(|(leftover, task)| Some((leftover.remains.kept_as()?, task))).last()
     }
 
     /// Whether a leftover is still to be removed after the removal of its host.

@@ -111,7 +111,7 @@ impl Rules<'_> {
             other.id != task.id
                 && (other.end.is_none() || compute.awaits_phones(other, now) || is_starting(other))
         };
-        let is_last = all.iter().any(|own| own.id == task.id) && !all.iter().any(is_awaited);
+        let is_last = all.iter().any(|other_task| other_task.id == task.id) && !all.iter().any(is_awaited);
         is_last.then(|| self.queue_mails(vec![Topic::Incident { ordinal: 0 }]))?
     }
 }

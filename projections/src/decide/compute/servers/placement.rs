@@ -128,7 +128,7 @@ impl Compute {
     pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Requirements<'_>) -> Option<PoolRef> {
         let can_run = needs.suits_processor(self.capabilities_of(host).ok()?);
         let addresses = needs.nics.iter().flat_map(|nic| &nic.addresses);
-        let mut networks = addresses.filter_map(|own| self.network(&own.network));
+        let mut networks = addresses.filter_map(|address| self.network(&address.network));
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
         let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
         let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
@@ -140,7 +140,7 @@ impl Compute {
     /// Whether a network of these cards ends at each host, and has servers only on other hosts.
     pub(super) fn is_apart(&self, nics: &[Nic], host: HostId) -> bool {
         let networks =
-            nics.iter().flat_map(|nic| &nic.addresses).filter_map(|own| self.network(&own.network));
+            nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
         networks
             .filter(|network| self.ends_at_each_host(network))
             .any(|network| self.servers_on(network).map(|server| server.place.host == host).max() == Some(false))
@@ -258,7 +258,7 @@ impl Rules<'_> {
         let pool =
             self.compute.pool_for(host, needs).map_err(|missing| self.host_not_ready_error(host, &missing))?;
         let addresses = needs.nics.iter().flat_map(|nic| &nic.addresses);
-        let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
+        let mut networks = addresses.filter_map(|address| self.compute.network(&address.network));
         networks.try_for_each(|network| self.require_bridge(network, host))?;
         // For a takeover, calls in clear text are better than none.
         if needs.must_fit.is_some() {

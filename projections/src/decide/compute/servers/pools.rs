@@ -31,7 +31,7 @@ impl Compute {
     /// Whether the removal of a pool waits until the data of its deleted servers is gone.
     pub fn awaits_empty_pool(&self, task: &Task) -> bool {
         task.work == TaskKind::ChangePool(PoolChange::Remove)
-            && self.leftovers().any(|(own, _)| own.place == task.at)
+            && self.leftovers().any(|(leftover, _)| leftover.place == task.at)
     }
 
     /// The first kind of object that still needs a pool, such as "backups".
@@ -42,7 +42,7 @@ impl Compute {
             ("backup datasets", self.datasets().any(|dataset| dataset.place == *place)),
             (
                 "snapshots or recovery points",
-                self.points().any(|own| own.place == *place && !self.is_kept_for_undelete(own)),
+                self.points().any(|point| point.place == *place && !self.is_kept_for_undelete(point)),
             ),
             ("images", self.images().any(|added| added.places.contains(place))),
             ("tasks at work", self.open_tasks().any(works_there)),

@@ -26,7 +26,7 @@ pub(in crate::decide::compute) enum Origin<'a> {
 /// What `had` has and `got` lacks.
 fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
     let mut lost = had.clone();
-    lost.retain_forwards(|_, own| got.outside().is_none_or(|got| !got.forwards.contains(own)));
+    lost.retain_forwards(|_, forward| got.outside().is_none_or(|got| !got.forwards.contains(forward)));
     lost.names.retain(|name| !got.names.contains(name));
     lost
 }
@@ -43,13 +43,13 @@ impl Compute {
         let mut granted = theirs.reachability().clone();
         granted.retain_forwards(|address, _| {
             self.network_with(address).is_some_and(|network| {
-                let is_mapped = policy.networks.iter().any(|(_, own)| own.eq_ignore_ascii_case(&network.name));
+                let is_mapped = policy.networks.iter().any(|(_, other_network)| other_network.eq_ignore_ascii_case(&network.name));
                 self.routing_of(network).is_routed && (is_mapped || network.customer == policy.customer)
             })
         });
         granted.names.retain(|name| {
             let is_given = is_among(self.certificate_names(&policy.customer), name);
-            self.acme().is_some_and(|own| is_given || own.settings.dns_hook.is_none())
+            self.acme().is_some_and(|acme| is_given || acme.settings.dns_hook.is_none())
         });
         granted
     }

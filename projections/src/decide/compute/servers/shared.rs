@@ -116,10 +116,10 @@ impl Compute {
             Vec::from_iter(own.map(|point| point.place == *from && self.repository_of(point).is_none()));
         let points = self.points.get_mut(&server).into_iter().flatten().zip(moves);
         points.filter(|(_, moves)| *moves).for_each(|(point, _)| point.place = to.clone());
-        let is_inside = |own: &Leftover| {
-            own.server == server && own.place == *from && matches!(own.remains, LeftoverKind::Snapshot(_))
+        let is_inside = |leftover: &Leftover| {
+            leftover.server == server && leftover.place == *from && matches!(leftover.remains, LeftoverKind::Snapshot(_))
         };
-        for (leftover, task) in Vec::from_iter(self.leftovers.extract_if(.., |own, _| is_inside(own))) {
+        for (leftover, task) in Vec::from_iter(self.leftovers.extract_if(.., |other_leftover, _| is_inside(other_leftover))) {
             self.forget_leftover(&leftover);
             self.leftovers.insert(Leftover { place: to.clone(), ..leftover }, task);
         }
@@ -133,7 +133,7 @@ impl Compute {
 
     /// The host and pool that have a leftover now. A snapshot may have moved with its image.
     pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
-        let holder = self.image_to_inherit(leftover.server, &leftover.place).map(|own| &own.place);
+        let holder = self.image_to_inherit(leftover.server, &leftover.place).map(|other_leftover| &other_leftover.place);
         let moved = holder.or(self.server(leftover.server).map(|server| &server.place)).filter(|now| {
             matches!(leftover.remains, LeftoverKind::Snapshot(id)
                 if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.server, id, &leftover.place).is_none())
@@ -167,8 +167,8 @@ impl Rules<'_> {
         let left = compute
             .leftovers
             .keys()
-            .filter(|own| own.server == server.id && !matches!(own.remains, LeftoverKind::Attachment(_)));
-        let mut places = points.map(|point| &point.place).chain(left.map(|own| &own.place));
+            .filter(|leftover| leftover.server == server.id && !matches!(leftover.remains, LeftoverKind::Attachment(_)));
+        let mut places = points.map(|point| &point.place).chain(left.map(|leftover| &leftover.place));
         match places.find(|place| place.host != to.host && compute.is_same_shared_pool(place, to)) {
             Some(other) if !compute.is_same_shared_pool(&server.place, to) => {
                 let (host, name) = (self.host_name(other.host), &server.profile.name);

@@ -109,8 +109,8 @@ impl Loads {
     pub(in crate::decide::compute) fn affinity_violations(&self, id: ServerId, host: HostId) -> (usize, usize) {
         let hosts = |pairs| paired_with(pairs, id).filter_map(|other| self.hosts.get(&other));
         (
-            hosts(&self.apart).filter(|own| **own == host).count(),
-            hosts(&self.together).filter(|own| **own != host).count(),
+            hosts(&self.apart).filter(|host_id| **host_id == host).count(),
+            hosts(&self.together).filter(|host_id| **host_id != host).count(),
         )
     }
 
@@ -118,7 +118,7 @@ impl Loads {
     pub(in crate::decide::compute) fn affinity_violations_of_copy(&self, server: &Server, host: HostId) -> (usize, usize) {
         let before = paired_with(&self.together, server.id).filter(|other| *other < server.id);
         let beside = before.filter(|other| self.hosts.get(other) == Some(&server.place.host));
-        let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|own| *own != host));
+        let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|host_id| *host_id != host));
         (self.affinity_violations(server.id, host).0, elsewhere.count())
     }
 
@@ -133,7 +133,7 @@ impl Loads {
 impl Compute {
     /// So many bytes in millionths of a host's memory.
     pub(in crate::decide::compute) fn share_of(&self, host: HostId, bytes: u64) -> u128 {
-        let memory = self.capacity_of(host).map_or(ASSUMED_MEMORY_BYTES, |own| own.memory_bytes);
+        let memory = self.capacity_of(host).map_or(ASSUMED_MEMORY_BYTES, |capacity| capacity.memory_bytes);
         u128::from(bytes) * 1_000_000 / u128::from(memory.max(1))
     }
 

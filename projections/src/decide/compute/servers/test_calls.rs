@@ -129,7 +129,7 @@ impl Compute {
     /// Fails a call whose audio a phone outside could not send. The host's own packets pass no forward.
     pub fn judged_by_forwards(&self, id: ServerId, call: TestCall) -> TestCall {
         let Some(port) = call.audio_port.filter(|_| call.works()) else { return call };
-        let own = self.forwards().filter(|(server, _)| server.id == id).flat_map(|(_, own)| &own.outside.forwards);
+        let own = self.forwards().filter(|(server, _)| server.id == id).flat_map(|(_, forwards)| &forwards.outside.forwards);
         let over_udp = Vec::from_iter(own.filter(|forward| forward.protocol == Protocol::Udp));
         let has = |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
         let is_for_audio =

@@ -73,7 +73,7 @@ impl Compute {
 
     /// The countries of a server and of its customer, sorted.
     pub fn always_called(&self, spec: &ServerSpec) -> Vec<Country> {
-        let of_customer = self.toll_fraud_settings_of(&spec.customer).map_or(&[][..], |own| &own.always_call.0);
+        let of_customer = self.toll_fraud_settings_of(&spec.customer).map_or(&[][..], |fraud_set| &fraud_set.always_call.0);
         let mut all = [spec.always_call(), of_customer].concat();
         all.sort();
         all.dedup();
@@ -180,7 +180,7 @@ impl Rules<'_> {
     ) -> Option<Vec<Event>> {
         let is_news = self.compute.call_baseline(id).is_none_or(|known| known.at < baseline.at);
         let is_sound =
-            baseline.usual.len() <= CallBaseline::MAX_USUAL && baseline.usual.is_sorted_by_key(|own| own.toll);
+            baseline.usual.len() <= CallBaseline::MAX_USUAL && baseline.usual.is_sorted_by_key(|usual| usual.toll);
         let server = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
         Some(vec![CallBaselineLearned { subject: server.subject(), baseline }.into()])
     }

@@ -87,7 +87,7 @@ impl Rules<'_> {
             Vec::from_iter(is_news.then(|| SiteJudged { site: site.to_owned(), problem }.into()));
         if let Ok(taken_over) = taken_over {
             let changes = self.compute.servers().map(|server| self.follow_site(site, server, reported, &taken_over));
-            events.extend(changes.filter(|own| !own.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
+            events.extend(changes.filter(|change| !change.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
             let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
             let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
                 let (site, subject) = (site.to_owned(), kept.server.subject());

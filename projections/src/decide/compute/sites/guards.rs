@@ -44,7 +44,7 @@ impl Compute {
         usual.set(ServerOption::AddressFilter(AddressFilter::On));
         let is_in_own_network = |address: &AllowedAddress| {
             let mut own =
-                self.networks().filter(|own| own.customer == given.customer && own.customer != SYSTEM);
+                self.networks().filter(|network| network.customer == given.customer && network.customer != SYSTEM);
             matches!(address, AllowedAddress::Range(range) if own.any(|network| network.range.contains(range)))
         };
         let mut allowed = given.allowed_addresses().to_vec();

@@ -37,20 +37,20 @@ impl Compute {
 
     /// The id in this cluster of the server that a manifest names. A paired cluster has other ids.
     fn own_id_of(&self, id: ServerId) -> ServerId {
-        let is_known = |own: &ServerId| self.history_of(*own).is_some() || self.source_server(*own).is_some();
+        let is_known = |server: &ServerId| self.history_of(*server).is_some() || self.source_server(*server).is_some();
         self.sites().map(|state| state.site.other_id(id)).find(is_known).unwrap_or(id)
     }
 
     /// Gives each address of another cluster's server the network that holds it here, if any does.
     pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: ServerSpec) -> ServerSpec {
         let customer = spec.customer.clone();
-        for own in spec.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
+        for address in spec.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             let holds = |network: &&log_format::event::ServerNetwork| {
-                network.range.contains(&own.address)
+                network.range.contains(&address.address)
                     && [customer.as_str(), SYSTEM].contains(&network.customer.as_str())
             };
-            if let Some(network) = self.network(&own.network).filter(holds).or(self.networks().find(holds)) {
-                own.network.clone_from(&network.name);
+            if let Some(network) = self.network(&address.network).filter(holds).or(self.networks().find(holds)) {
+                address.network.clone_from(&network.name);
             }
         }
         spec
@@ -70,7 +70,7 @@ impl Rules<'_> {
             let advice = "has more interfaces or addresses than a server can have: 8 and 32";
             return Err(Refused::invalid("name", &given.name, advice));
         }
-        given.addresses().try_for_each(|own| check_name("network", &own.network.to_ascii_lowercase()))?;
+        given.addresses().try_for_each(|address| check_name("network", &address.network.to_ascii_lowercase()))?;
         let mut spec = ServerSpec {
             customer: customer.to_owned(),
             memory_bytes: checked_memory(given.memory_bytes)?,
@@ -161,8 +161,8 @@ impl Rules<'_> {
             self.is_provider() || self.compute.networks_of(&old).all(|network| self.owns_link(network));
         let addresses = if may_keep { OldAddresses::KeptIfFree } else { OldAddresses::Replaced };
         if !self.is_provider() {
-            for own in old.addresses().filter(|own| !is_unknown(&own.network)).skip(1) {
-                let wanted = NicRequest { network: Some(own.network.clone()), ..NicRequest::default() };
+            for address in old.addresses().filter(|address| !is_unknown(&address.network)).skip(1) {
+                let wanted = NicRequest { network: Some(address.network.clone()), ..NicRequest::default() };
                 self.network_for(&wanted, &customer, None)?;
             }
             self.network_for(&nic, &customer, None)?;

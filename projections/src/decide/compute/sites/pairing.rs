@@ -46,7 +46,7 @@ impl Compute {
 
     /// The servers of a source, by their ids in this cluster.
     pub fn servers_of_source<'a>(&'a self, site: &'a str) -> impl Iterator<Item = (ServerId, &'a SourceServer)> {
-        self.sites.servers.iter().filter(move |(_, own)| own.site == site).map(|(id, own)| (*id, own))
+        self.sites.servers.iter().filter(move |(_, server)| server.site == site).map(|(id, server)| (*id, server))
     }
 
     /// What is known of a server that belongs to a source.
@@ -91,7 +91,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_site_removed(&mut self, name: &str) {
         self.sites.by_name.remove(name);
-        self.sites.servers.retain(|_, own| own.site != name);
+        self.sites.servers.retain(|_, server| server.site != name);
         self.sites.away.retain(|_, away| away.site != name);
         self.sites.reported.retain(|_, reported| reported.site != name);
         if 2 * MAX_SITES < self.sites.sent.len() {
@@ -130,7 +130,7 @@ impl Compute {
         let returning = if let ServerLocation::Returning(point) = set.location { Some(point) } else { None };
         if self.site(&site).is_some_and(|state| state.site.policy().is_some()) {
             let was_off = self.is_off_here(id);
-            self.change_source_server(id, |own| (own.returning, own.was_off) = (returning, was_off));
+            self.change_source_server(id, |server| (server.returning, server.was_off) = (returning, was_off));
         } else if self.kept_server(id).is_some() {
             self.kept.servers.entry(id).and_modify(|kept| kept.is_of_two_clusters = true);
         } else if set.location == ServerLocation::AtSource {
@@ -143,7 +143,7 @@ impl Compute {
     /// Applies the removal of a server. Its engine service refuses its last epoch from now on.
     pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: ServerId, epoch: Epoch) {
         self.sites.away.remove(&id);
-        self.change_source_server(id, |own| (own.epoch, own.returning) = (epoch.next(), None));
+        self.change_source_server(id, |server| (server.epoch, server.returning) = (epoch.next(), None));
         self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
     }
 }
@@ -277,11 +277,11 @@ impl<'a> Rules<'a> {
         let mut policy = policy.clone();
         check_name("network", &theirs.to_ascii_lowercase())?;
         policy.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
-        if let Some(own) = own {
+        if let Some(candidate) = own {
             let advice = "is no network that this site's servers can use; `palisade network list` shows them";
             let own = self
-                .former_network(own, &policy.customer)
-                .ok_or_else(|| Refused::invalid("to", own, advice))?;
+                .former_network(candidate, &policy.customer)
+                .ok_or_else(|| Refused::invalid("to", candidate, advice))?;
             if MAX_MAPPED_NETWORKS <= policy.networks.len() {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
@@ -294,7 +294,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
         self.require_right_to_pair()?;
         let site = self.site(name)?;
-        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(candidate) | SnapshotPurpose::SentToSite(candidate) if candidate == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
         if let Some(policy) = site.policy().filter(|_| !points.is_empty() && !with_points) {
             let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });
@@ -309,7 +309,7 @@ impl<'a> Rules<'a> {
         if is_busy || points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
-        let parts = self.compute.servers_of_source(name).filter_map(|(id, own)| own.unfinished_point(id));
+        let parts = self.compute.servers_of_source(name).filter_map(|(id, server)| server.unfinished_point(id));
         let mut events = vec![SiteRemoved { site: name.to_owned() }.into()];
         events.extend(self.mark_for_removal(None, points.into_iter().map(snapshot).chain(parts).collect()));
         events.extend(self.unsubscribe_lists(name));

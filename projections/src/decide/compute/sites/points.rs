@@ -120,9 +120,9 @@ impl Compute {
         let whole = self.facts(dropped).and_then(|facts| facts.bytes).filter(|_| is_oldest);
         let bytes = self.arrival_of(dropped).1.max(whole.unwrap_or(0));
         if let Some(facts) = self.facts.get_mut(&next)
-            && let Some((_, own)) = &mut facts.arrival
+            && let Some((_, candidate)) = &mut facts.arrival
         {
-            *own = own.saturating_add(bytes).min(facts.bytes.unwrap_or(u64::MAX).max(*own));
+            *candidate = candidate.saturating_add(bytes).min(facts.bytes.unwrap_or(u64::MAX).max(*candidate));
         }
     }
 }
@@ -135,7 +135,7 @@ impl Rules<'_> {
             || self.compute.task(TaskId::new(server.get())).is_some()
             || self.compute.images().any(|added| added.image.id.snapshot().0 == server);
         match self.compute.source_server(server) {
-            Some(own) if own.site != site => Err(Refused::Exists("virtual server", server.to_string())),
+            Some(source_server) if source_server.site != site => Err(Refused::Exists("virtual server", server.to_string())),
             None if is_known => Err(Refused::Exists("virtual server", server.to_string())),
             None if MAX_SERVERS <= self.compute.servers_of_source(site).count() => {
                 Err(Refused::Full("servers of one source", MAX_SERVERS))
@@ -176,16 +176,16 @@ impl Rules<'_> {
         }
         let place = self.pool_for_source(policy, copy.server, store)?;
         let known = self.compute.source_server(copy.server);
-        let is_expected = known.is_some_and(|own| own.expected == Some((copy.point, place.clone())));
-        leftovers.extend(known.filter(|_| !is_expected).and_then(|own| own.unfinished_point(copy.server)));
+        let is_expected = known.is_some_and(|server| server.expected == Some((copy.point, place.clone())));
+        leftovers.extend(known.filter(|_| !is_expected).and_then(|server| server.unfinished_point(copy.server)));
         let others = self
             .compute
             .servers_of_source(name)
-            .filter(|(id, own)| *id != copy.server && own.expected.is_some());
+            .filter(|(id, server)| *id != copy.server && server.expected.is_some());
         let mut others = Vec::from_iter(others);
-        others.sort_by_key(|(_, own)| Reverse(own.offered_at));
+        others.sort_by_key(|(_, server)| Reverse(server.offered_at));
         leftovers
-            .extend(others.into_iter().skip(MAX_OFFERS - 1).filter_map(|(id, own)| own.unfinished_point(id)));
+            .extend(others.into_iter().skip(MAX_OFFERS - 1).filter_map(|(id, server)| server.unfinished_point(id)));
         let expected = SitePointExpected { site: name.to_owned(), server: copy.server, point: copy.point, place };
         let mut events = self.mark_for_removal(None, leftovers);
         events.extend((!is_expected).then(|| expected.into()));
@@ -245,7 +245,7 @@ impl Rules<'_> {
         }
         let spec: ServerSpec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
         self.check_source_server(name, copy.server, &spec.name)?;
-        let expected = self.compute.source_server(copy.server).and_then(|own| own.expected.clone());
+        let expected = self.compute.source_server(copy.server).and_then(|server| server.expected.clone());
         let (_, place) = expected
             .filter(|(point, _)| *point == copy.point && !self.compute.is_point_of_another(*point, copy.server))
             .ok_or_else(|| Refused::NotFound("recovery point", copy.point.to_string()))?;

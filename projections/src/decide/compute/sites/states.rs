@@ -96,8 +96,8 @@ impl Compute {
 
     /// Whether a person here has switched off a server that this cluster runs for a source.
     pub(super) fn is_off_here(&self, id: ServerId) -> bool {
-        match self.source_server(id).filter(|own| own.returning.is_some()) {
-            Some(own) => own.was_off,
+        match self.source_server(id).filter(|server| server.returning.is_some()) {
+            Some(server) => server.was_off,
             None => self.server(id).is_some_and(|server| !server.is_on) && !self.is_stopped_for_source(id),
         }
     }
@@ -122,7 +122,7 @@ impl Compute {
         let own = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { server, state, settings }| {
             let settings = settings.filter(is_valid);
             let settings =
-                settings.map(|own| SettingsAtSource { ancestor: pairing.other_id(own.ancestor), ..own });
+                settings.map(|source| SettingsAtSource { ancestor: pairing.other_id(source.ancestor), ..source });
             ReportedServer { server: pairing.other_id(server), state, settings }
         });
         let news = Vec::from_iter(own.filter(|reported| self.is_unrecorded(site, reported)));
@@ -136,7 +136,7 @@ impl Compute {
                 let has_other_settings = reported.settings.is_some() && reported.settings != known.settings;
                 known.site == site && (known.state != reported.state || has_other_settings)
             }
-            (None, Some(own)) => own.site == site,
+            (None, Some(server)) => server.site == site,
             (None, None) => {
                 reported.state != SourceState::Deleted
                     && self.server(reported.server).is_none()
@@ -160,7 +160,7 @@ fn is_valid(settings: &SettingsAtSource) -> bool {
     [&settings.name, &settings.customer].into_iter().all(|name| check_name("name", name).is_ok())
         && settings.nics.len() <= ServerSpec::MAX_NICS
         && addresses().count() <= ServerSpec::MAX_ADDRESSES
-        && addresses().all(|own| check_name("network", &own.network.to_ascii_lowercase()).is_ok())
+        && addresses().all(|address| check_name("network", &address.network.to_ascii_lowercase()).is_ok())
 }
 
 impl Rules<'_> {
@@ -183,7 +183,7 @@ impl Rules<'_> {
     fn follow_source(&self, site: &str, ReportedServer { server: id, state, settings }: ReportedServer) -> Vec<Event> {
         let is_barred = matches!(state, SourceState::Suspended | SourceState::Deleted);
         let has_changed = self.compute.reported_state_of(id).is_none_or(|known| known.state != state);
-        let is_returning = self.compute.source_server(id).is_some_and(|own| own.returning.is_some());
+        let is_returning = self.compute.source_server(id).is_some_and(|server| server.returning.is_some());
         let (was_stopped, server) = (self.compute.is_stopped_for_source(id), self.compute.server(id));
         let is_on = server.is_some_and(|server| server.is_on || (is_returning && !self.compute.is_off_here(id)));
         let is_stopped_here = is_barred && (was_stopped || (has_changed && is_on));

@@ -52,7 +52,7 @@ impl Compute {
 
     /// The networks of a source's server for which none stands here.
     pub fn unmapped_networks<'a>(&self, spec: &'a ServerSpec, policy: &SourcePolicy) -> Vec<&'a str> {
-        let names = spec.addresses().map(|own| own.network.as_str());
+        let names = spec.addresses().map(|address| address.network.as_str());
         let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, policy).is_none()));
         unmapped.dedup();
         unmapped
@@ -94,14 +94,14 @@ impl Compute {
         let reported = self.sites.reported.iter().filter(|(_, reported)| reported.state != SourceState::Deleted);
         let reported = reported.filter_map(|(id, reported)| Some((*id, &reported.site, &reported.settings.as_ref()?.nics)));
         let untold = self.sites.servers.iter().filter(|(id, _)| self.reported_state_of(**id).is_none());
-        let untold = untold.filter_map(|(id, own)| {
-            Some((*id, &own.site, &self.points_from_site(*id).next_back()?.profile.nics))
+        let untold = untold.filter_map(|(id, server)| {
+            Some((*id, &server.site, &self.points_from_site(*id).next_back()?.profile.nics))
         });
         reported.chain(untold).flat_map(move |(id, site, nics)| {
             let policy = self.site(site).and_then(|state| state.site.policy());
-            nics.iter().flat_map(|nic| &nic.addresses).filter_map(move |own| {
-                let (_, range) = self.mapped_range(&own.network, policy?)?;
-                Some((id, in_range(own.address, range)?))
+            nics.iter().flat_map(|nic| &nic.addresses).filter_map(move |nic| {
+                let (_, range) = self.mapped_range(&nic.network, policy?)?;
+                Some((id, in_range(nic.address, range)?))
             })
         })
     }
@@ -114,8 +114,8 @@ impl Compute {
         own: Option<ServerId>,
     ) -> bool {
         let is_own = |id| {
-            own.is_some_and(|own| {
-                own == id || (self.ancestor_of(own) == self.ancestor_of(id) && self.points_of(id).is_empty())
+            own.is_some_and(|server| {
+                server == id || (self.ancestor_of(server) == self.ancestor_of(id) && self.points_of(id).is_empty())
             })
         };
         let servers = self.addresses_for_takeovers().filter(|(_, kept)| *kept == address);
@@ -133,10 +133,10 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::ServerTakeoverForce)?;
         self.require_all_customers()?;
         let missing =
-            || Refused::NotFound("recovery point", point.map_or(id.to_string(), |own| own.to_string()));
+            || Refused::NotFound("recovery point", point.map_or(id.to_string(), |recovery_point| recovery_point.to_string()));
         let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
         let (_, policy) = self.source(site)?;
-        let from = self.compute.points_from_site(id).rfind(|own| point.is_none_or(|wanted| own.id == wanted));
+        let from = self.compute.points_from_site(id).rfind(|recovery_point| point.is_none_or(|wanted| recovery_point.id == wanted));
         let from = from.ok_or_else(missing)?;
         if self.compute.server(id).is_some() || self.has_volume_to_remove(id) {
             let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
@@ -179,10 +179,10 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("network_missing", detail));
         }
         let mut old = ServerSpec { customer: policy.customer.clone(), ..theirs.clone() };
-        for own in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
-            if let Some((name, range)) = self.compute.mapped_range(&own.network, policy) {
-                (own.network, own.address) =
-                    (name.clone(), in_range(own.address, range).unwrap_or(own.address));
+        for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
+            if let Some((name, range)) = self.compute.mapped_range(&address.network, policy) {
+                (address.network, address.address) =
+                    (name.clone(), in_range(address.address, range).unwrap_or(address.address));
             }
         }
         if self.check_name_is_free(&old.name).is_err() {
@@ -268,7 +268,7 @@ impl<'a> Rules<'a> {
         {
             return Err(Refused::Exists("recovery point", point.to_string()));
         }
-        let is_held = self.compute.source_server(id).is_some_and(|own| own.returning == Some(point));
+        let is_held = self.compute.source_server(id).is_some_and(|source_server| source_server.returning == Some(point));
         match self.compute.task(task).map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome))) {
             Some(_) if is_last && !is_held => refuse(format!("{server} was started again at the site")),
             Some((_, Some(TaskOutcome::Failed(problem)))) => {

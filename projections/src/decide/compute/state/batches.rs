@@ -81,7 +81,7 @@ impl Compute {
     /// Whether a batch has yet to switch a server on, or off.
     pub(in crate::decide::compute) fn awaits_power_from_batch(&self, id: ServerId, is_on: bool) -> bool {
         let mut alike = self.open_batches().filter(|batch| power_of(batch.order.work.action) == Some(is_on));
-        alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|own| own == id))
+        alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id))
     }
 
     /// The newer order counts, so no earlier batch switches these servers the other way.
@@ -138,8 +138,8 @@ impl Compute {
             self.batches().filter_map(|batch| Some((batch.ended_at?, batch.subjects.len()))),
         );
         let mut items = 0;
-        let kept = ended.into_iter().rev().take(MAX_ENDED_BATCHES).take_while(|(_, own)| {
-            items += own;
+        let kept = ended.into_iter().rev().take(MAX_ENDED_BATCHES).take_while(|(_, candidate)| {
+            items += candidate;
             items <= MAX_ENDED_ITEMS
         });
         let oldest = kept.map(|(at, _)| at).min();

@@ -26,7 +26,7 @@ const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
 /// Whether a name is one of these, or lies below one that begins with `*.`.
 pub(in crate::decide::compute) fn is_among(given: &[String], name: &str) -> bool {
-    given.iter().any(|own| own == name || own.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
+    given.iter().any(|candidate| candidate == name || candidate.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
 }
 
 fn domain_of(name: &str) -> &str {
@@ -145,13 +145,13 @@ impl<'a> Certificate<'a> {
     /// What the server's host has reported about the newest certificate in the present run.
     pub fn installed(self) -> Option<&'a CertificateInstalled> {
         let (server, issued) = self.server.zip(self.record.issued.as_ref())?;
-        self.record.installed.as_ref().filter(|own| own.serial == issued.serial && own.run == server.condition.1)
+        self.record.installed.as_ref().filter(|certificate_installed| certificate_installed.serial == issued.serial && certificate_installed.run == server.condition.1)
     }
 }
 
 impl Certificates {
     pub(in crate::decide::compute) fn secret_keys(&self) -> impl Iterator<Item = SecretId> {
-        let issued = self.all.values().filter_map(|own| Some(own.issued.as_ref()?.pem.key));
+        let issued = self.all.values().filter_map(|record| Some(record.issued.as_ref()?.pem.key));
         issued.chain(self.account.iter().map(|account| account.key.key))
     }
 
@@ -191,9 +191,9 @@ impl Certificates {
             .replace(set.clone())
             .is_some_and(|old| old.settings.directory == set.settings.directory);
         self.limited.retain(|_, _| is_same);
-        for own in self.all.values_mut() {
-            own.failures = 0;
-            own.failed.take_if(|_| !is_same);
+        for record in self.all.values_mut() {
+            record.failures = 0;
+            record.failed.take_if(|_| !is_same);
         }
     }
 
@@ -223,16 +223,16 @@ impl Certificates {
 
     pub(super) fn apply_rescheduled(&mut self, new: &RenewalRescheduled) {
         let own = self.all.get_mut(&Owner::of(new.server.as_ref(), &new.names));
-        if let Some(issued) = own.and_then(|own| own.issued.as_mut()).filter(|own| own.serial == new.serial) {
+        if let Some(issued) = own.and_then(|record| record.issued.as_mut()).filter(|certificate_issued| certificate_issued.serial == new.serial) {
             issued.renew_at = new.renew_at;
         }
     }
 
     pub(super) fn apply_issued(&mut self, issued: &CertificateIssued) {
-        self.all.entry(Owner::of(issued.server.as_ref(), &issued.names)).and_modify(|own| {
-            (own.issued, own.failed, own.failures, own.wants_renewal) =
+        self.all.entry(Owner::of(issued.server.as_ref(), &issued.names)).and_modify(|record| {
+            (record.issued, record.failed, record.failures, record.wants_renewal) =
                 (Some(issued.clone()), None, 0, false);
-            own.last_replace_at = own.replace_at.take().or(own.last_replace_at);
+            record.last_replace_at = record.replace_at.take().or(record.last_replace_at);
         });
     }
 
@@ -241,15 +241,15 @@ impl Certificates {
         if let Some(until) = failed.not_before.filter(|_| failed.is_rate_limited()) {
             self.limited.extend(failed.names.iter().map(|name| (domain_of(name).to_owned(), until)));
         }
-        self.all.entry(Owner::of(failed.server.as_ref(), &failed.names)).and_modify(|own| {
-            (own.failed, own.failures) = (Some(failed.clone()), own.failures.saturating_add(1));
+        self.all.entry(Owner::of(failed.server.as_ref(), &failed.names)).and_modify(|record| {
+            (record.failed, record.failures) = (Some(failed.clone()), record.failures.saturating_add(1));
         });
     }
 
     pub(super) fn apply_installed(&mut self, installed: &CertificateInstalled) {
         self.all
             .entry(Owner::Server(installed.subject.id))
-            .and_modify(|own| own.installed = Some(installed.clone()));
+            .and_modify(|record| record.installed = Some(installed.clone()));
     }
 }
 
@@ -281,7 +281,7 @@ impl Compute {
 
     /// The certificate that has this name.
     pub fn certificate(&self, name: &str) -> Option<Certificate<'_>> {
-        self.certificates().find(|own| own.names.iter().any(|other| other == name))
+        self.certificates().find(|certificate| certificate.names.iter().any(|other| other == name))
     }
 
     /// The certificate of a server.
@@ -292,10 +292,10 @@ impl Compute {
 
     /// Of the certificates that need an order, the most urgent: renewals by their end, then new names.
     pub fn certificate_to_order(&self, now: Timestamp) -> Option<Certificate<'_>> {
-        let due = self.certificates().filter(|own| own.is_running() && own.next_order() <= now);
-        due.min_by_key(|own| {
-            let end = own.record.issued.as_ref().map(|issued| issued.expires_at);
-            (end.is_none(), own.record.failures, end, own.next_order())
+        let due = self.certificates().filter(|certificate| certificate.is_running() && certificate.next_order() <= now);
+        due.min_by_key(|certificate| {
+            let end = certificate.record.issued.as_ref().map(|issued| issued.expires_at);
+            (end.is_none(), certificate.record.failures, end, certificate.next_order())
         })
     }
 
@@ -343,7 +343,7 @@ impl Compute {
             .clone()
             .into_iter()
             .map(|(customer, names)| CertificateNamesGiven { customer, names }.into());
-        let of_console = self.certificates().take_while(|own| own.server.is_none()).flat_map(|own| own.names);
+        let of_console = self.certificates().take_while(|certificate| certificate.server.is_none()).flat_map(|certificate| certificate.names);
         let additions = of_console.map(|name| addition(None, name).into());
         self.acme().cloned().map(Event::from).into_iter().chain(given).chain(additions)
     }
@@ -365,7 +365,7 @@ impl Compute {
         };
         let successor = self.servers().filter(is_successor).max_by_key(|server| server.created_at).map(|server| server.id);
         if let Some(successor) = successor.filter(|id| self.certificate_of(*id).is_none()) {
-            self.change_reachability(successor, |own| own.names = names);
+            self.change_reachability(successor, |reachability| reachability.names = names);
             self.certificates.all.insert(Owner::Server(successor), CertificateRecord::default());
         }
     }

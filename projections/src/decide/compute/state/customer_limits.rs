@@ -37,12 +37,12 @@ impl Limits {
     }
 
     pub(in crate::decide::compute) fn lift(&mut self, limit: &ServerOption) {
-        self.0.retain(|own| own.name() != limit.name());
+        self.0.retain(|option| option.name() != limit.name());
     }
 
     /// Whether an option stays within these limits.
     pub(in crate::decide::compute) fn admit(&self, option: &ServerOption) -> bool {
-        let own = self.0.iter().find(|own| own.name() == option.name()).and_then(amount_of);
+        let own = self.0.iter().find(|vps_option| vps_option.name() == option.name()).and_then(amount_of);
         own.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
     }
 

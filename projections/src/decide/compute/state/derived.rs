@@ -91,7 +91,7 @@ impl Compute {
     pub fn servers_on<'a>(&'a self, network: &'a ServerNetwork) -> impl Iterator<Item = &'a Server> {
         let by_network = self.derived.by_network.get_or_init(|| {
             let addresses =
-                self.servers().flat_map(|server| server.profile.addresses().map(|own| (own.address, server.id)));
+                self.servers().flat_map(|server| server.profile.addresses().map(|address| (address.address, server.id)));
             let addresses = BTreeSet::from_iter(addresses);
             let inside = |ServerNetwork { name, range, .. }: &ServerNetwork| {
                 let from_first = addresses.range((range.network(), ServerId::new([0; 16]))..);

@@ -118,7 +118,7 @@ impl Compute {
     ) {
         for id in servers {
             let first = self.server(*id).and_then(|server| server.profile.addresses().next());
-            let first = first.map(|own| (own.network.clone(), own.address));
+            let first = first.map(|address| (address.network.clone(), address.address));
             match (stage, first) {
                 (FenceStage::Off, _) => self.fencing.forget_server(*id),
                 (FenceStage::Arming, Some((network, address))) => {
@@ -127,7 +127,7 @@ impl Compute {
                         .insert(*id, GatewayFence { stage: *stage, since: at, network, address });
                 }
                 (FenceStage::Arming | FenceStage::Armed | FenceStage::Disarming, _) => {
-                    self.fencing.servers.entry(*id).and_modify(|own| (own.stage, own.since) = (*stage, at));
+                    self.fencing.servers.entry(*id).and_modify(|fence| (fence.stage, fence.since) = (*stage, at));
                 }
             }
         }
@@ -140,6 +140,6 @@ impl Compute {
         let goes_on = fence.stage != FenceStage::Disarming
             && self.path_of(to, &fence.network).is_some_and(|path| path.gateway.is_some());
         let stage = if goes_on { FenceStage::Arming } else { FenceStage::Disarming };
-        self.fencing.servers.entry(id).and_modify(|own| (own.stage, own.since) = (stage, at));
+        self.fencing.servers.entry(id).and_modify(|fence| (fence.stage, fence.since) = (stage, at));
     }
 }

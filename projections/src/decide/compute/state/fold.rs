@@ -384,7 +384,7 @@ impl Compute {
     fn apply_power_set(&mut self, set: &ServerPowerSet) {
         let id = set.subject.id;
         if set.is_on {
-            self.change_source_server(id, |own| own.returning = None);
+            self.change_source_server(id, |server| server.returning = None);
             self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
             self.servers.entry(id).and_modify(|server| server.was_stopped_at_site = false);
         }
@@ -406,7 +406,7 @@ impl Compute {
         let is_affected = |server: &&Server| {
             server.is_on
                 && (server.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_in(self.level))
-                && server.profile.addresses().any(|own| own.network == *name)
+                && server.profile.addresses().any(|address| address.network == *name)
         };
         for id in Vec::from_iter(self.servers().filter(is_affected).map(|server| server.id)) {
             self.change_desired_state(id, |server| server.is_outdated = true);
@@ -450,7 +450,7 @@ impl Compute {
             id: *id,
             profile: profile.clone(),
             place: place.clone(),
-            epoch: self.source_server(*id).map_or(Epoch::new(1), |own| own.epoch),
+            epoch: self.source_server(*id).map_or(Epoch::new(1), |source_server| source_server.epoch),
             former_place: None,
             created_at: at,
             is_on: *is_on,
@@ -599,7 +599,7 @@ impl Compute {
         gone.iter().for_each(|server| self.forget_certificate(server));
         gone.iter().for_each(|server| self.pass_image_on(id, &server.place));
         gone.iter().for_each(|server| self.forget_server_in_sites(id, server.epoch));
-        self.retire_addresses(gone.iter().flat_map(|server| server.profile.addresses()).map(|own| own.address));
+        self.retire_addresses(gone.iter().flat_map(|server| server.profile.addresses()).map(|address| address.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);

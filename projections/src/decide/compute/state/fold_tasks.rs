@@ -216,8 +216,8 @@ impl Compute {
         for leftover in leftovers {
             let leftover = &self.follow_image(leftover);
             if let LeftoverKind::Snapshot(id) = leftover.remains {
-                self.change_source_server(leftover.server, |own| {
-                    own.expected.take_if(|(point, place)| *point == id && *place == leftover.place);
+                self.change_source_server(leftover.server, |server| {
+                    server.expected.take_if(|(point, place)| *point == id && *place == leftover.place);
                 });
                 let point = self.point(leftover.server, id, &leftover.place).cloned();
                 let is_in_repository = self.expire(point.as_ref(), at);

@@ -163,7 +163,7 @@ impl KeptCustomer {
 impl Compute {
     /// The deleted servers that can be undeleted.
     pub fn kept_servers(&self) -> impl Iterator<Item = &KeptServer> {
-        self.kept.servers.values().filter(|own| self.server(own.server.id).is_none())
+        self.kept.servers.values().filter(|server| self.server(server.server.id).is_none())
     }
 
     /// One of them.
@@ -190,7 +190,7 @@ impl Compute {
 
     /// The removed customer whose data that of a server is.
     pub fn removed_owner_of(&self, id: ServerId) -> Option<&KeptCustomer> {
-        self.kept_customers().find(|own| own.stage != CustomerStage::Returning && own.owned.contains(&id))
+        self.kept_customers().find(|customer| customer.stage != CustomerStage::Returning && customer.owned.contains(&id))
     }
 
     /// Whether a snapshot is there only so that a deletion can be undone.
@@ -202,7 +202,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn removal_of(&self, customer: &str) -> Option<&KeptCustomer> {
-        self.kept_customers().find(|own| own.stage == CustomerStage::Removing && own.name == customer)
+        self.kept_customers().find(|kept_customer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer)
     }
 
     pub(super) fn apply_server_kept(&mut self, ServerKept { subject, point, until }: &ServerKept, at: Timestamp) {
@@ -234,7 +234,7 @@ impl Compute {
 
     pub(super) fn apply_server_undeleted(&mut self, ServerUndeleted { subject, epoch }: &ServerUndeleted) {
         let id = subject.id;
-        self.kept.customers.iter_mut().for_each(|own| _ = own.servers.remove(&id));
+        self.kept.customers.iter_mut().for_each(|customer| _ = customer.servers.remove(&id));
         let Some((kept, server)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
         // An attempt that fails has used its epoch up.
         (kept.server.epoch, server.epoch, server.created_at) = (*epoch, *epoch, kept.server.created_at);
@@ -293,7 +293,7 @@ impl Compute {
             servers: own.map(|server| (server.id, server.is_on)).collect(),
             customer: name.clone(),
             owned: BTreeSet::new(),
-            networks: self.networks().filter(|own| own.customer == *name).map(network).collect(),
+            networks: self.networks().filter(|server_network| server_network.customer == *name).map(network).collect(),
             schedules: Vec::from_iter(schedules.map(|plan| KeptSchedule {
                 schedule: plan.schedule.clone(),
                 failover: plan.failover,
@@ -348,14 +348,14 @@ impl Compute {
 
     pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
         let is_his =
-            |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == role.customer;
-        self.kept.customers.iter_mut().filter(is_his).for_each(|own| own.roles.push(role.clone()));
+            |customer: &&mut KeptCustomer| customer.stage == CustomerStage::Removing && customer.name == role.customer;
+        self.kept.customers.iter_mut().filter(is_his).for_each(|customer| customer.roles.push(role.clone()));
     }
 
     /// The removal of a partition is over, is called off, or overtakes its return.
     pub(in crate::decide::compute) fn drop_removal(&mut self, customer: &str) {
-        self.kept.customers.retain(|own| {
-            own.customer != customer || matches!(own.stage, CustomerStage::Removed | CustomerStage::Purging)
+        self.kept.customers.retain(|kept_customer| {
+            kept_customer.customer != customer || matches!(kept_customer.stage, CustomerStage::Removed | CustomerStage::Purging)
         });
     }
 
@@ -366,8 +366,8 @@ impl Compute {
         let kept = self.kept_servers().map(|kept| (kept.server.id, &kept.server.profile));
         let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
         let all = copies.chain(kept).chain(abandoned);
-        let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.customer == customer).map(|own| own.0));
-        let is_his = |own: &&mut KeptCustomer| own.stage == CustomerStage::Removing && own.name == customer;
+        let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.customer == customer).map(|entry| entry.0));
+        let is_his = |kept_customer: &&mut KeptCustomer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer;
         if let Some(customer) = self.kept.customers.iter_mut().find(is_his) {
             (customer.stage, customer.owned) = (CustomerStage::Removed, owned.clone());
             self.give_data(&owned, SYSTEM);
@@ -392,7 +392,7 @@ impl Compute {
             return self.drop_removal(name);
         }
         let mut all = self.kept.customers.iter_mut();
-        let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
+        let Some(customer) = all.find(|kept_customer| kept_customer.removed_at == event.removed_at) else { return };
         (customer.stage, customer.customer) = (CustomerStage::Returning, name.clone());
         let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
         let Settings { quotas, limits, description, call_records, toll_fraud_settings, home, lists, offered, open, grants } =
@@ -401,18 +401,18 @@ impl Compute {
             self.grant_again(name, grants);
         }
         self.give_data(&owned, name);
-        self.quotas.extend(quotas.map(|own| (name.clone(), own)));
-        self.customer_limits.of_customers.extend(limits.map(|own| (name.clone(), own)));
-        let description = description.map(|own| CustomerDescribed { customer: name.clone(), ..own });
-        self.descriptions.extend(description.map(|own| (name.clone(), own)));
-        let call_records = call_records.map(|own| CallRecordsSet { customer: Some(name.clone()), ..own });
-        self.call_records.extend(call_records.map(|own| (Some(name.clone()), own)));
+        self.quotas.extend(quotas.map(|quota| (name.clone(), quota)));
+        self.customer_limits.of_customers.extend(limits.map(|limits| (name.clone(), limits)));
+        let description = description.map(|customer_described| CustomerDescribed { customer: name.clone(), ..customer_described });
+        self.descriptions.extend(description.map(|customer_described| (name.clone(), customer_described)));
+        let call_records = call_records.map(|records_set| CallRecordsSet { customer: Some(name.clone()), ..records_set });
+        self.call_records.extend(call_records.map(|records_set| (Some(name.clone()), records_set)));
         self.toll_fraud_settings
-            .extend(toll_fraud_settings.map(|own| (name.clone(), CustomerTollFraudSet { customer: name.clone(), ..own })));
+            .extend(toll_fraud_settings.map(|fraud_set| (name.clone(), CustomerTollFraudSet { customer: name.clone(), ..fraud_set })));
         self.homes.extend(home.map(|country| (Some(name.clone()), country)));
         self.lists.give_back(name, lists);
         // Another customer's network may have got one of these names.
-        let is_providers = |key: &String| self.networks.get(key).is_some_and(|own| own.customer == SYSTEM);
+        let is_providers = |key: &String| self.networks.get(key).is_some_and(|network| network.customer == SYSTEM);
         for key in offered.into_iter().filter(is_providers) {
             self.offers.entry(key).and_modify(|to| _ = to.insert(Some(name.clone())));
         }
@@ -424,8 +424,8 @@ impl Compute {
     pub(super) fn apply_customer_purged(&mut self, removed_at: Timestamp) {
         self.kept
             .customers
-            .retain(|own| own.removed_at != removed_at || own.stage != CustomerStage::Removing);
-        for customer in self.kept.customers.iter_mut().filter(|own| own.removed_at == removed_at) {
+            .retain(|customer| customer.removed_at != removed_at || customer.stage != CustomerStage::Removing);
+        for customer in self.kept.customers.iter_mut().filter(|kept_customer| kept_customer.removed_at == removed_at) {
             let owned = std::mem::take(&mut customer.owned);
             self.abandoned.retain(|_, (id, _)| !owned.contains(id) || self.servers.contains_key(id));
             self.kept.servers.retain(|id, _| !owned.contains(id) || self.servers.contains_key(id));
@@ -438,6 +438,6 @@ impl Compute {
         let has_data = |id: &ServerId| self.points.contains_key(id) && !self.servers.contains_key(id);
         self.kept
             .customers
-            .retain(|own| own.stage != CustomerStage::Purging || own.owned.iter().any(has_data));
+            .retain(|customer| customer.stage != CustomerStage::Purging || customer.owned.iter().any(has_data));
     }
 }

@@ -285,7 +285,7 @@ impl Compute {
     /// A site restores a source's server under its own id.
     fn follow_takeover_at_site(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
         let TaskKind::Restore { of, .. } = started.work else { return None };
-        started.subject.as_ref().filter(|own| own.id == of && self.server(of).is_some_and(|server| server.is_on))?;
+        started.subject.as_ref().filter(|subject| subject.id == of && self.server(of).is_some_and(|server| server.is_on))?;
         let source = self.site(&self.source_server(of)?.site)?;
         let from = source.problem.as_ref().map_or(at, |(since, _)| *since);
         self.observe_outage(of, OutageCause::SiteTakeover, from, Some(started.task));
@@ -331,7 +331,7 @@ impl Compute {
     fn note_loss(&mut self, task: TaskId) -> Option<()> {
         let task = self.task(task).filter(|task| task.result_of(Step::LastFetch).is_none())?;
         let (id, point, task_id) = (task.server()?, task.source_point()?, task.id);
-        let taken_at = self.points_of(task.reads()?).iter().find(|own| own.id == point)?.taken_at;
+        let taken_at = self.points_of(task.reads()?).iter().find(|recovery_point| recovery_point.id == point)?.taken_at;
         let open = self.outages.open.get_mut(&id).filter(|open| open.outage.task == Some(task_id))?;
         open.outage.lost_since = Some(taken_at);
         Some(())

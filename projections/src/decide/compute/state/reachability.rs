@@ -25,7 +25,7 @@ impl Compute {
     /// The settings in which this cluster has last granted a server forwards and names.
     pub(in crate::decide::compute) fn last_granted(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own =
-            |point: &&RecoveryPoint| !is_of_source(point) && self.facts(point).is_some_and(|own| !own.is_found);
+            |point: &&RecoveryPoint| !is_of_source(point) && self.facts(point).is_some_and(|facts| !facts.is_found);
         let known = self.server(id).or_else(|| Some(&self.kept.servers.get(&id)?.server)).map(|server| &server.profile);
         (known.or_else(|| self.points_of(id).iter().rfind(is_own).map(|point| &point.profile)))
             .or_else(|| self.customer_limits.remembered.get(&id))
@@ -55,8 +55,8 @@ impl Compute {
     /// A new snapshot, with the forwards and names that its server has.
     pub(in crate::decide::compute) fn with_reachability(&self, point: &RecoveryPoint) -> RecoveryPoint {
         let mut point = point.clone();
-        if let Some(own) = self.shown_by(&point) {
-            point.profile.set(ServerOption::Reachability(own.clone()));
+        if let Some(reachability) = self.shown_by(&point) {
+            point.profile.set(ServerOption::Reachability(reachability.clone()));
         }
         point
     }
@@ -88,17 +88,17 @@ impl Compute {
 
     pub(super) fn apply_forward(&mut self, set: &ForwardSet) {
         let ForwardSet { subject, at, host, forward, is_added } = set;
-        self.change_reachability(subject.id, |own| {
-            let mut forwards = own.forwards.take().map(|own| own.outside.forwards).unwrap_or_default();
+        self.change_reachability(subject.id, |reachability| {
+            let mut forwards = reachability.forwards.take().map(|other_forwards| other_forwards.outside.forwards).unwrap_or_default();
             forwards.retain(|other| other != forward);
             forwards.extend(is_added.then_some(*forward));
             forwards.sort();
             let outside = OutsideAddress { address: *at, forwards };
-            own.forwards = (!outside.forwards.is_empty()).then_some(Forwards { outside, host: *host });
+            reachability.forwards = (!outside.forwards.is_empty()).then_some(Forwards { outside, host: *host });
         });
         if !is_added {
-            self.withdraw_from_deleted(|own| {
-                own.retain_forwards(|address, other| (address, other) != (*at, forward))
+            self.withdraw_from_deleted(|reachability| {
+                reachability.retain_forwards(|address, other| (address, other) != (*at, forward))
             });
         } else if let Some(server) = self.servers.get_mut(&subject.id) {
             server.lost.retain_forwards(|_, lost| {
@@ -120,7 +120,7 @@ impl Compute {
         let meant = self.servers().filter(|server| server.forwards().is_some_and(&is_meant));
         let meant = Vec::from_iter(meant.map(|server| server.id));
         for id in &meant {
-            self.change_reachability(*id, |own| own.forwards.iter_mut().for_each(&change));
+            self.change_reachability(*id, |reachability| reachability.forwards.iter_mut().for_each(&change));
         }
         meant
     }
@@ -129,7 +129,7 @@ impl Compute {
         &mut self,
         CertificateChanged { server, name, change, .. }: &CertificateChanged,
     ) {
-        let withdraw = |own: &mut Reachability| own.names.retain(|other| other != name);
+        let withdraw = |reachability: &mut Reachability| reachability.names.retain(|other| other != name);
         let id = server.as_ref().map(|server| server.id);
         // From that level on, a restore that fails leaves the name to the next attempt.
         if *change == CertificateChange::Remove
@@ -138,9 +138,9 @@ impl Compute {
             self.withdraw_from_deleted(withdraw);
         }
         let Some(id) = id.filter(|_| *change != CertificateChange::Renew) else { return };
-        self.change_reachability(id, |own| {
-            withdraw(own);
-            own.names.extend((*change == CertificateChange::Add).then(|| name.clone()));
+        self.change_reachability(id, |reachability| {
+            withdraw(reachability);
+            reachability.names.extend((*change == CertificateChange::Add).then(|| name.clone()));
         });
         self.servers.entry(id).and_modify(|server| withdraw(&mut server.lost));
     }

@@ -69,7 +69,7 @@ impl Compute {
         server: &'a Server,
         schedule: &str,
     ) -> Option<&'a RecoveryPoint> {
-        self.replicas(server).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(own) if own == schedule))
+        self.replicas(server).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(replica) if replica == schedule))
     }
 
     /// Whether a leftover is a snapshot that a routine copy has displaced.

@@ -113,7 +113,7 @@ impl Rules<'_> {
         }
         servers.iter().try_for_each(|id| self.server(*id, privilege_for(work.action)).map(drop))?;
         self.check_batch_work(work)?;
-        let is_own = |batch: &&Batch| batch.subjects.iter().all(|own| self.rights.reaches(&own.customer));
+        let is_own = |batch: &&Batch| batch.subjects.iter().all(|subject| self.rights.reaches(&subject.customer));
         let open = || self.compute.open_batches();
         let has_room = match self.is_provider() {
             true => open().count() < MAX_OPEN_BATCHES,

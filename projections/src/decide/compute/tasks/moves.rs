@@ -50,7 +50,7 @@ impl Compute {
 
     /// Whether a move goes from one host's own pool to another's.
     fn is_between_local_pools(&self, task: &Task) -> bool {
-        !task.stays_on_host() && !task.work.target().into_iter().chain([&task.at]).any(|own| self.is_shared(own))
+        !task.stays_on_host() && !task.work.target().into_iter().chain([&task.at]).any(|pool| self.is_shared(pool))
     }
 
     /// The purpose of the recovery point that a move leaves on the former host: that of the points
@@ -155,7 +155,7 @@ impl Rules<'_> {
         let there = self.compute.points_of(server.id).iter().filter(|point| point.place == task.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
         for point in self.points_left_by_move(task, server, to) {
-            leftovers.retain(|own| *own != snapshot(&point));
+            leftovers.retain(|leftover| *leftover != snapshot(&point));
             events.push(RecoveryPointKept { point }.into());
         }
     }

@@ -159,7 +159,7 @@ fn failed(task: &Task, follow_up: &str) -> BatchItemState {
     let own = task
         .end
         .as_ref()
-        .and_then(|(_, end)| if let TaskOutcome::Failed(own) = end { Some(own) } else { None });
+        .and_then(|(_, end)| if let TaskOutcome::Failed(problem) = end { Some(problem) } else { None });
     BatchItemState::Failed(match own.or(task.cause.as_ref()) {
         Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {follow_up}")),
         None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {follow_up}")),

@@ -22,9 +22,9 @@ impl World {
 
     /// A person has removed copies of one server or of any, so its move need not keep their number.
     pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<ServerId>, exemption: Exemption) {
-        for (id, (_, own)) in &mut self.judge.moves {
+        for (id, (_, other_exemption)) in &mut self.judge.moves {
             if only.is_none() || only == self.source.state().task(*id).and_then(Task::server) {
-                own.get_or_insert(exemption);
+                other_exemption.get_or_insert(exemption);
             }
         }
     }
@@ -112,14 +112,14 @@ impl World {
     fn has_pool_beside(&self, place: &PoolRef) -> bool {
         let broken = HostFault::Pool(place.pool.clone());
         let mut others = self.source.members().into_iter().filter(|host| *host != place.host);
-        others.any(|host| self.source.is(host, |own| !own.faults.contains(&broken)))
+        others.any(|host| self.source.is(host, |machine| !machine.faults.contains(&broken)))
     }
 
     pub(super) fn check_copies_of_new_volumes(&mut self) {
         let state = self.source.state();
         let all_answer = self.source.members().into_iter().all(|host| self.source.follows(host));
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
-        let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |own| (plan, own))).filter_map(
+        let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |entry| (plan, entry))).filter_map(
             |(plan, (id, (_, tried)))| {
                 let (server, name) =
                     (state.server(*id).filter(|server| state.copies(plan, server))?, &plan.schedule.name);
@@ -144,7 +144,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
         let is_listed =
-            |point: &&RecoveryPoint| self.source.state().points_of(point.server).iter().any(|own| own.id == point.id);
+            |point: &&RecoveryPoint| self.source.state().points_of(point.server).iter().any(|recovery_point| recovery_point.id == point.id);
         let mut backups = before.points().filter(|point| before.repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
             self.find(Check::RepositoryForgotten, format!("{} is not listed any more", describe(point)));
@@ -166,7 +166,7 @@ impl World {
                 && state
                     .points_of(point.server)
                     .iter()
-                    .any(|own| own.id == point.id && state.is_shared(&own.place));
+                    .any(|recovery_point| recovery_point.id == point.id && state.is_shared(&recovery_point.place));
             let is_base = matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));
             self.find_unless(
                 Check::RemovalUntold,
@@ -175,13 +175,13 @@ impl World {
             );
         }
         let state = self.source.state();
-        let datasets = state.datasets().filter(|own| own.place.host == host).map(|own| &own.name);
+        let datasets = state.datasets().filter(|dataset| dataset.place.host == host).map(|dataset| &dataset.name);
         let schedules = state.plans().map(|plan| &plan.schedule);
-        let schedules = schedules.filter(|own| matches!(own.destination, Destination::Host(to, _) if to == host));
+        let schedules = schedules.filter(|schedule| matches!(schedule.destination, Destination::Host(to, _) if to == host));
         let images = before
             .images()
-            .filter(|own| !own.places.is_empty() && own.places.iter().all(|place| place.host == host));
-        let mut names = datasets.chain(schedules.map(|own| &own.name)).chain(images.map(|own| &own.image.name));
+            .filter(|image| !image.places.is_empty() && image.places.iter().all(|place| place.host == host));
+        let mut names = datasets.chain(schedules.map(|schedule| &schedule.name)).chain(images.map(|image| &image.image.name));
         let untold = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
         untold

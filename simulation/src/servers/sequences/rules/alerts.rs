@@ -52,16 +52,16 @@ impl World {
             HostFault::Pool(pool) => *pool == server.place.pool,
             HostFault::Stalled | HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..) => false,
         };
-        let outside = self.source.state().forwards_of(server.id).map(|own| own.outside.address);
+        let outside = self.source.state().forwards_of(server.id).map(|forwards| forwards.outside.address);
         let engine = self.source.site.engines.get(&server.place.host);
         engine.is_some_and(|engine| engine.is_plugged_in(server.id, self.now))
             && !self.lacks_forward(server)
             && server
                 .profile
                 .addresses()
-                .map(|own| own.address)
+                .map(|address| address.address)
                 .chain(outside)
-                .all(|own| self.source.is_routed(own))
+                .all(|address| self.source.is_routed(address))
             && (server.profile.nics.is_empty()
                 || self
                     .source
@@ -71,7 +71,7 @@ impl World {
                     .get(&server.place.host)
                     .is_none_or(|flaw| matches!(flaw, PathFault::Split | PathFault::ProbesDropped)))
             && !self.source.site.phones.has_hung_servers(server.place.host)
-            && self.source.is(server.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
+            && self.source.is(server.place.host, |machine| machine.power == Power::On && !machine.faults.iter().any(hinders))
     }
 
     /// The alerts that every host finds, and those that a server's own host finds.
@@ -79,7 +79,7 @@ impl World {
         let (views, host, now) = (&self.source.views, server.place.host, self.source.clock());
         let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
         let is_broken =
-            self.source.is(host, |own| own.faults.contains(&HostFault::Pool(server.place.pool.clone())));
+            self.source.is(host, |machine| machine.faults.contains(&HostFault::Pool(server.place.pool.clone())));
         let fault = if self.source.state().is_shared(&server.place) {
             PoolFault::CephStalled
         } else {

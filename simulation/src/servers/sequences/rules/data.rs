@@ -23,7 +23,7 @@ impl World {
             let cluster = if side == Side::Source { &mut self.source } else { &mut self.site };
             let is_member = !cluster.state().is_removed(host);
             let Some(engine) = cluster.site.engines.get_mut(&host) else { continue };
-            let name = engine.definitions.get(&id).map(|own| own.name.clone()).unwrap_or_default();
+            let name = engine.definitions.get(&id).map(|config| config.name.clone()).unwrap_or_default();
             // A guest off the network acknowledges nothing, and still writes to its disk.
             let is_heard = is_member && engine.is_plugged_in(id, self.now);
             let next = |last| if is_heard { self.judge.writes.add(last, (side, id), &name) } else { last };
@@ -57,7 +57,7 @@ impl World {
     fn is_going(&self, (side, id): ServerKey) -> bool {
         let state = self.state(side);
         self.is_deleted((side, id))
-            || state.source_server(id).is_some_and(|own| own.returning.is_some())
+            || state.source_server(id).is_some_and(|server| server.returning.is_some())
             || state.open_tasks().any(|task| task.server() == Some(id) && task.work == TaskKind::Delete)
     }
 
@@ -92,7 +92,7 @@ impl World {
             .source
             .state()
             .points()
-            .filter(|own| own.place.host == host && question.points.contains(&own.id));
+            .filter(|point| point.place.host == host && question.points.contains(&point.id));
         let volumes = question.volumes.iter().filter_map(|id| self.volume((Side::Source, *id), host));
         points.filter_map(|point| self.contents(Side::Source, point)).chain(volumes).collect()
     }
@@ -152,12 +152,12 @@ impl World {
     /// Checks that `held` has every write that is owed. Data in `excused` covers one as well.
     fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Exemption)], problem: &str) {
         let writes = &self.judge.writes;
-        let missing = writes.owed().filter(|own| !held.iter().any(|last| writes.has(*last, own.newest)));
-        let missing = Vec::from_iter(missing.map(|own| {
+        let missing = writes.owed().filter(|branch| !held.iter().any(|last| writes.has(*last, branch.newest)));
+        let missing = Vec::from_iter(missing.map(|branch| {
             let mut exemptions =
-                Vec::from_iter(exempted.iter().map(|(last, exemption)| (writes.has(*last, own.newest), *exemption)));
-            exemptions.push((self.was_given_up(own.writer), Exemption::CustomerRemoved));
-            (exemptions, format!("{}the newest write of {} {problem}", own.writer.0.prefix(), own.name))
+                Vec::from_iter(exempted.iter().map(|(last, exemption)| (writes.has(*last, branch.newest), *exemption)));
+            exemptions.push((self.was_given_up(branch.writer), Exemption::CustomerRemoved));
+            (exemptions, format!("{}the newest write of {} {problem}", branch.writer.0.prefix(), branch.name))
         }));
         missing.into_iter().for_each(|(exemptions, detail)| self.find_unless(check, &exemptions, detail));
     }
@@ -169,7 +169,7 @@ impl World {
         for (id, write) in ceph.store.holdings() {
             if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
                 exempted.push((write, Exemption::HostAway));
-            } else if state.leftovers().any(|(own, _)| own.server == id && own.place.pool == SHARED) {
+            } else if state.leftovers().any(|(leftover, _)| leftover.server == id && leftover.place.pool == SHARED) {
                 exempted.push((write, Exemption::RemovalDue));
             } else if self.is_busy((Side::Source, id)) {
                 exempted.push((write, Exemption::TaskOpen));

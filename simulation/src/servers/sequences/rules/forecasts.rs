@@ -51,7 +51,7 @@ impl World {
             let server = (Side::Source, id);
             let Some(now_on) = self.server(server).map(|server| server.place.host) else { continue };
             let runs =
-                self.source.site.engines.get(&now_on).is_some_and(|own| own.is_plugged_in(id, self.now));
+                self.source.site.engines.get(&now_on).is_some_and(|engine| engine.is_plugged_in(id, self.now));
             let has = |write| {
                 write == 0
                     || self.volume(server, now_on).is_some_and(|last| self.judge.writes.has(last, write))

@@ -41,7 +41,7 @@ impl World {
 
     /// Whether a pool would need only a server's changes, by its disk and by the log.
     fn has_base(&self, task: &Task, id: ServerId, place: &PoolRef) -> bool {
-        let (state, ends) = (self.source.state(), [&task.at, place].map(|own| (own.host, own.pool.as_str())));
+        let (state, ends) = (self.source.state(), [&task.at, place].map(|pool| (pool.host, pool.pool.as_str())));
         let mut listed = state.points_of(id).iter().filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
             && self.source.site.have_common_snapshot(id, ends)
@@ -54,7 +54,7 @@ impl World {
         let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
         state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
-        state.server(id).filter(|server| server.former_place.as_ref().is_none_or(|own| own.host != former.host))?;
+        state.server(id).filter(|server| server.former_place.as_ref().is_none_or(|pool| pool.host != former.host))?;
         let since =
             *self.judge.targets.away_since.get(&former.host).filter(|_| state.is_away(former.host))?;
         (self.has_base(task, id, &former) && !self.has_base(task, id, to)).then_some(())?;
@@ -84,14 +84,14 @@ impl World {
 
     /// A full copy must give way once the former target is back.
     fn check_extent(&mut self, task: TaskId) -> Option<()> {
-        let Some(task) = self.source.state().task(task).filter(|own| own.end.is_none()) else {
+        let Some(task) = self.source.state().task(task).filter(|other_task| other_task.end.is_none()) else {
             return self.judge.targets.replaced.remove(&task).map(drop);
         };
         let (id, former) = (task.server()?, self.judge.targets.replaced.get(&task.id)?);
-        let own = self.source.machines.get(&former.host).filter(|own| own.faults.is_empty())?;
+        let own = self.source.machines.get(&former.host).filter(|machine| machine.faults.is_empty())?;
         own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
         (!self.is_asked_for(id, former.host, task.work.target()?.host)).then_some(())?;
-        let ends = [&task.at, former].map(|own| (own.host, own.pool.as_str()));
+        let ends = [&task.at, former].map(|pool| (pool.host, pool.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {
             let name = self.name((Side::Source, id));
             let detail = format!("{name} is sent whole, although h{} is back", former.host);

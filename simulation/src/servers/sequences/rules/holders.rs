@@ -23,7 +23,7 @@ fn addresses<'a>((_, definition, mac): &OnlineServer<'a>) -> impl Iterator<Item 
 }
 
 fn own_addresses(spec: &ServerSpec) -> Vec<IpAddr> {
-    spec.addresses().map(|own| own.address).collect()
+    spec.addresses().map(|address| address.address).collect()
 }
 
 impl World {
@@ -130,14 +130,14 @@ impl World {
         address: AllowedAddress,
     ) {
         let has_it = |spec: &ServerSpec| {
-            let own = spec.addresses().map(|own| AllowedAddress::Range(own.address.into()));
+            let own = spec.addresses().map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
             let macs = spec.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
-            own.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|own| own == address)
+            own.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|allowed_address| allowed_address == address)
         };
         let is_given = self.state(side).servers().any(|server| server.id != id && has_it(&server.profile));
         let is_used = self
             .online_servers(true)
-            .any(|own| own.0.0 == side && own.0.2 != id && addresses(&own).any(|own| own == address));
+            .any(|online_server| online_server.0.0 == side && online_server.0.2 != id && addresses(&online_server).any(|allowed_address| allowed_address == address));
         self.judge.shared.extend((is_given || is_used).then_some((side, address)));
     }
 
@@ -157,14 +157,14 @@ impl World {
         };
         for (place, one) in online_servers.iter().enumerate() {
             for other in online_servers.iter().skip(place + 1) {
-                let is_shared = |own: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *own));
+                let is_shared = |address: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *address));
                 let common = addresses(one)
-                    .filter(|own| one.0.0 == other.0.0 && addresses(other).any(|its| its == *own));
+                    .filter(|address| one.0.0 == other.0.0 && addresses(other).any(|its| its == *address));
                 let (allowed, forbidden): (Vec<_>, Vec<_>) = common.partition(is_shared);
                 clashes.extend(
                     allowed
                         .first()
-                        .map(|own| (Check::AddressTwice, own.to_string(), Some(Exemption::SharedAddress))),
+                        .map(|allowed| (Check::AddressTwice, allowed.to_string(), Some(Exemption::SharedAddress))),
                 );
                 let clash = match forbidden.first() {
                     Some(address) => (Check::AddressTwice, address.to_string()),
@@ -173,8 +173,8 @@ impl World {
                     }
                     None => continue,
                 };
-                let place = |((side, host, _), own, _): &OnlineServer<'_>| {
-                    format!("{}{} on h{host}", side.prefix(), own.name)
+                let place = |((side, host, _), config, _): &OnlineServer<'_>| {
+                    format!("{}{} on h{host}", side.prefix(), config.name)
                 };
                 let detail = format!("{} and {} both use {}", place(one), place(other), clash.1);
                 clashes.push((clash.0, detail, self.exemption_for(one.0, other.0)));
@@ -232,16 +232,16 @@ impl World {
             |id: ServerId| self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some();
         let (got, had) = (own_addresses(&here.profile), own_addresses(&there.profile));
         let others = || self.site.state().servers().filter(|server| present.contains(&server.id));
-        let was_free = had.iter().all(|own| {
+        let was_free = had.iter().all(|address| {
             others().all(|server| {
-                !server.profile.has_address(*own)
-                    && !server.profile.allowed_addresses().contains(&AllowedAddress::Range((*own).into()))
+                !server.profile.has_address(*address)
+                    && !server.profile.allowed_addresses().contains(&AllowedAddress::Range((*address).into()))
             })
         });
         let all_known = self.source.state().servers().all(|server| self.site_could_know(server.id))
             && self.judge.changed_at.values().all(|at| *at < self.link.visits.0);
         let robbed = self.source.state().servers().find(|server| {
-            server.id != there.id && is_known(server.id) && got.iter().any(|own| server.profile.has_address(*own))
+            server.id != there.id && is_known(server.id) && got.iter().any(|address| server.profile.has_address(*address))
         });
         if robbed.is_some() || (was_free && got != had) {
             let is_unheard = !is_known(there.id) || !all_known;

@@ -58,10 +58,10 @@ impl World {
     fn follow_paths(&mut self) {
         let (cluster, now, paths) = (&self.source, self.now, &mut self.judge.plain);
         let phones = &cluster.site.phones;
-        for (host, own) in &cluster.machines {
+        for (host, machine) in &cluster.machines {
             let is_filtered = phones.has(*host, PathFault::Filtered);
-            match own.power == Power::On
-                && own.faults.is_empty()
+            match machine.power == Power::On
+                && machine.faults.is_empty()
                 && phones.reaches_router(*host, now)
                 && !is_filtered
                 && !phones.frozen.contains_key(host)
@@ -69,7 +69,7 @@ impl World {
                 true => drop(paths.well_since.entry(*host).or_insert(now)),
                 false => drop(paths.well_since.remove(host)),
             }
-            let has_server = cluster.site.engines.get(host).is_some_and(|own| own.has_server_on_network(now));
+            let has_server = cluster.site.engines.get(host).is_some_and(|engine| engine.has_server_on_network(now));
             if has_server && cluster.follows(*host) && paths.well_since.contains_key(host) {
                 paths.serving_since.entry(*host).or_insert(now);
             } else {
@@ -123,7 +123,7 @@ impl World {
         let is_off = |(host, id): &&(HostId, ServerId)| {
             let is_own = self.source.state().server(*id).is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
-            is_own && self.is_well(*host) && engine.is_some_and(|own| !own.is_plugged_in(*id, self.now))
+            is_own && self.is_well(*host) && engine.is_some_and(|engine| !engine.is_plugged_in(*id, self.now))
         };
         // The first claim that passes ends the lease, and the host then listens as after any fault.
         let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
@@ -171,7 +171,7 @@ impl World {
                 && state.is_telephone_system(server)
                 && self.must_be_fenced(host, server.id)
                 // Only a server with a lease has the classifier that finds it mute.
-                && self.source.site.engines.get(&host).is_some_and(|own| own.gates.contains_key(&server.id))
+                && self.source.site.engines.get(&host).is_some_and(|engine| engine.gates.contains_key(&server.id))
         };
         state.servers_at(host).filter(is_known).map(|server| server.id)
     }
@@ -193,7 +193,7 @@ impl World {
             && site
                 .engines
                 .get(&from)
-                .is_some_and(|own| own.gates.contains_key(&id) && own.is_plugged_in(id, self.now));
+                .is_some_and(|engine| engine.gates.contains_key(&id) && engine.is_plugged_in(id, self.now));
         if serves && task.is_failover() && self.source.state().is_armed(id) {
             let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
             let detail =
@@ -217,7 +217,7 @@ impl World {
         let has_run = self.judge.plain.stays.contains_key(&(from, id));
         let is_back = self
             .source
-            .is(from, |own| own.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
+            .is(from, |machine| machine.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
         if self.is_well(from) && (has_run || is_back) {
             let exemptions = [
                 (!is_back && !self.must_be_fenced(from, id), Exemption::MajorityLease),
@@ -236,8 +236,8 @@ impl World {
         let is_due = |server: &&Server| {
             let (host, state) = (server.place.host, self.source.state_at(server.place.host));
             let has_waited =
-                self.source.is(host, |own| own.is_crashed && own.booted_at + HOST_WAIT < self.now);
-            let is_sent = state.sites().any(|own| state.sent_to(&own.site.name).contains(&server.id));
+                self.source.is(host, |machine| machine.is_crashed && machine.booted_at + HOST_WAIT < self.now);
+            let is_sent = state.sites().any(|site| state.sent_to(&site.site.name).contains(&server.id));
             let is_sole = state.server(server.id).is_some_and(|known| {
                 known.is_on
                     && known.is_reconciled

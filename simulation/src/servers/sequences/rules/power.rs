@@ -130,8 +130,8 @@ impl World {
         let of_points =
             state.points().filter(|point| point.profile.customer == customer).map(|point| point.server);
         let of_tasks =
-            state.tasks().filter_map(|task| task.subject.as_ref()).filter(|own| own.customer == customer);
-        let former = of_points.chain(of_tasks.map(|own| own.id)).filter(|id| state.server(*id).is_none());
+            state.tasks().filter_map(|task| task.subject.as_ref()).filter(|subject| subject.customer == customer);
+        let former = of_points.chain(of_tasks.map(|subject| subject.id)).filter(|id| state.server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
             self.judge.given_up.insert((Side::Source, id));
             self.give_up_with_server((Side::Source, id), true);
@@ -145,8 +145,8 @@ impl World {
         self.judge.given_up.remove(&(Side::Source, id));
         let customer = self.server((Side::Source, id)).map(|server| server.profile.customer.as_str());
         if customer
-            .and_then(|own| self.source.model.accounts().suspension(own))
-            .is_some_and(|own| own.is_removed)
+            .and_then(|customer| self.source.model.accounts().suspension(customer))
+            .is_some_and(|suspension| suspension.is_removed)
         {
             self.judge.given_up.insert((Side::Source, id));
         }
@@ -184,7 +184,7 @@ impl World {
                 .judge
                 .guests
                 .iter_mut()
-                .filter(|((side, _, own), _)| (*side, *own) == (Side::Source, other_id(id)));
+                .filter(|((side, _, server), _)| (*side, *server) == (Side::Source, other_id(id)));
             twins.for_each(|(_, exemption)| *exemption = Some(Exemption::SiteUnheard));
         } else if task.is_failback() {
             self.judge.taken.remove(&id);
@@ -210,7 +210,7 @@ impl World {
 
     /// Whether source and site have had the time to agree since then.
     pub(super) fn has_heard_site_since(&self, since: Duration) -> bool {
-        let led_since = self.source.machines.values().filter_map(|own| own.in_majority_since).min();
+        let led_since = self.source.machines.values().filter_map(|machine| machine.in_majority_since).min();
         self.link
             .up_since
             .zip(led_since)
@@ -341,7 +341,7 @@ impl World {
             (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Exemption::SiteUnheard),
         ];
         let runs =
-            cluster.site.engines.get(&server_record.place.host).is_some_and(|own| own.is_plugged_in(server_record.id, self.now));
+            cluster.site.engines.get(&server_record.place.host).is_some_and(|engine| engine.is_plugged_in(server_record.id, self.now));
         match self.desired_power_of(server) {
             DesiredPower::Unknown => {
                 self.exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Exemption::DesiredPowerUnknown);
@@ -375,7 +375,7 @@ impl World {
 
     pub(super) fn is_busy(&self, (side, id): ServerKey) -> bool {
         let is_returning = side == Side::Site
-            && self.site.state().source_server(id).is_some_and(|own| own.returning.is_some());
+            && self.site.state().source_server(id).is_some_and(|server| server.returning.is_some());
         is_returning || self.state(side).open_tasks().any(|task| task.server() == Some(id))
     }
 }

@@ -37,11 +37,11 @@ pub(super) struct Grants {
 
 fn forwards_in(spec: &ServerSpec) -> impl Iterator<Item = (IpAddr, Forward)> {
     let outside = spec.reachability().outside();
-    outside.into_iter().flat_map(|own| own.forwards.iter().map(|forward| (own.address, *forward)))
+    outside.into_iter().flat_map(|address| address.forwards.iter().map(|forward| (address.address, *forward)))
 }
 
 fn addresses_of(server: &Server) -> Vec<Option<IpAddr>> {
-    let own = server.profile.addresses().map(|own| own.address);
+    let own = server.profile.addresses().map(|address| address.address);
     let all = Vec::from_iter(own.chain(forwards_in(&server.profile).map(|(at, _)| at)).map(Some));
     if server.profile.nics.is_empty() { [all, vec![None]].concat() } else { all }
 }
@@ -55,7 +55,7 @@ impl World {
         let before = std::mem::replace(&mut grants.entry(id).or_default().forwards, BTreeSet::clone(&now));
         grants
             .values_mut()
-            .for_each(|own| own.forwards.retain(|it| !before.contains(it) || now.contains(it)));
+            .for_each(|options| options.forwards.retain(|it| !before.contains(it) || now.contains(it)));
     }
 
     pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): ServerKey, name: String) {
@@ -76,22 +76,22 @@ impl World {
         let is_judged = (new.0, of.0) == (Side::Source, Side::Source);
         if is_judged && self.server(new).is_some_and(|server| !server.profile.nics.is_empty()) {
             let mut given = self.judge.grants.servers.get(&of.1).cloned().unwrap_or_default();
-            given.forwards.retain(|own| file.is_none_or(|file| forwards_in(file).any(|it| it == *own)));
-            given.names.retain(|own| file.is_none_or(|file| file.reachability().names.contains(own)));
+            given.forwards.retain(|forward| file.is_none_or(|file| forwards_in(file).any(|it| it == *forward)));
+            given.names.retain(|name| file.is_none_or(|file| file.reachability().names.contains(name)));
             self.judge.grants.servers.insert(new.1, given);
         }
     }
 
     /// Whether a server in service lacks a forward that no other one has either.
     pub(super) fn lacks_forward(&self, server: &Server) -> bool {
-        let is_held = |own: &(IpAddr, Forward)| {
+        let is_held = |entry: &(IpAddr, Forward)| {
             let is_it = |(at, forward): (IpAddr, Forward)| {
-                forward == own.1 && (at == own.0 || self.is_renumbered(own.0))
+                forward == entry.1 && (at == entry.0 || self.is_renumbered(entry.0))
             };
             self.source.state().servers().any(|other| forwards_in(&other.profile).any(is_it))
         };
         has_trunks(&server.profile.options)
-            && self.judge.grants.servers.get(&server.id).is_some_and(|own| !own.forwards.iter().all(is_held))
+            && self.judge.grants.servers.get(&server.id).is_some_and(|options| !options.forwards.iter().all(is_held))
     }
 
     /// Forwards at a host's own address follow that host to its next one.
@@ -103,13 +103,13 @@ impl World {
     pub(super) fn watch_names(&mut self) {
         let (state, mut findings) = (self.source.state(), Vec::new());
         for (name, known) in &mut self.judge.grants.names {
-            let now = state.certificate(name).and_then(|own| own.server);
+            let now = state.certificate(name).and_then(|certificate| certificate.server);
             let before =
                 std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.customer.clone())));
             let Some(server_record) = now else {
                 // A change of owner has taken it, so no later copy of that server needs it.
                 if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
-                    self.judge.grants.servers.iter_mut().for_each(|(_, own)| _ = own.names.remove(name));
+                    self.judge.grants.servers.iter_mut().for_each(|(_, options)| _ = options.names.remove(name));
                     findings.extend(state.server(id).filter(|server| !server.lost.names.contains(name)).map(|server| {
                         (Check::NameUntold, format!("{} has lost {name} without a word", server.profile.name))
                     }));
@@ -119,14 +119,14 @@ impl World {
             let (addresses, server, owner) = (addresses_of(server_record), &server_record.profile.name, &server_record.profile.customer);
             match before.filter(|(id, _)| *id == server_record.id) {
                 Some((_, former))
-                    if former != *owner && ![&former, owner].iter().any(|own| *own == SYSTEM) =>
+                    if former != *owner && ![&former, owner].iter().any(|candidate| *candidate == SYSTEM) =>
                 {
                     findings.push((
                         Check::NameAstray,
                         format!("{owner} gets keys for {name}, a name of {former}"),
                     ));
                 }
-                None if !addresses.iter().chain([&None]).any(|own| known.addresses.contains(own))
+                None if !addresses.iter().chain([&None]).any(|address| known.addresses.contains(address))
                     && !known.addresses.is_empty() =>
                 {
                     findings
@@ -150,7 +150,7 @@ impl World {
                     .get(&server.id)?
                     .names
                     .iter()
-                    .find(|own| state.certificate(own).is_none())?;
+                    .find(|other_name| state.certificate(other_name).is_none())?;
                 let is_told = self.alerts_about(server).iter().any(|alert| {
                     AlertKind::of(alert) == Some(AlertKind::CertificateNameLost)
                         && alert.subject.id == server.id.to_string()
@@ -181,7 +181,7 @@ impl World {
                     server.is_on
                         && server.place.host != host
                         && forwards_in(&server.profile).any(|(at, _)| is_there(at))
-                        && named.iter().all(|(own, ..)| own.id != server.id)
+                        && named.iter().all(|(other_server, ..)| other_server.id != server.id)
                 })?;
                 Some(format!(
                     "phones reach {} through h{host}, and its drain does not say so",

@@ -58,7 +58,7 @@ impl World {
         let Some(to) = task.work.target().filter(|_| is_promised) else { return };
         let lasted = self.source.clock().since(task.started_at);
         let is_troubled = |at: &_| self.now < *at + lasted + AFTERMATH;
-        let has_fault = !self.source.is(to.host, |own| own.faults.is_empty())
+        let has_fault = !self.source.is(to.host, |machine| machine.faults.is_empty())
             || !self.source.site.phones.path_faults.is_empty()
             || self.now < self.fault_at + lasted;
         let exemptions = [
@@ -71,8 +71,8 @@ impl World {
 
     pub(super) fn check_forwards(&mut self) {
         let hosts = &self.source.views.hosts;
-        let astray = self.source.state().forwards().find_map(|(server, own)| {
-            let (host, address) = (own.host?, own.outside.address);
+        let astray = self.source.state().forwards().find_map(|(server, forwards)| {
+            let (host, address) = (forwards.host?, forwards.outside.address);
             let owner = self
                 .source
                 .members()

@@ -58,9 +58,9 @@ impl World {
                 ),
             );
         }
-        for (host, own) in &self.source.machines {
-            if own.in_majority_since.is_none()
-                || own.faults.iter().any(|own| !matches!(own, HostFault::Pool(_)))
+        for (host, machine) in &self.source.machines {
+            if machine.in_majority_since.is_none()
+                || machine.faults.iter().any(|fault| !matches!(fault, HostFault::Pool(_)))
             {
                 self.judge.troubled_at.insert(*host, self.now);
             }
@@ -86,7 +86,7 @@ impl World {
         ];
         let lost = state
             .points_in_pools()
-            .find(|own| own.place.pool == SHARED && self.contents(Side::Source, own).is_none());
+            .find(|point| point.place.pool == SHARED && self.contents(Side::Source, point).is_none());
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
         let unnamed =
             Vec::from_iter(ceph.images.keys().filter_map(|id| Some((*id, self.unnamed_in_image(*id)?))));
@@ -96,10 +96,10 @@ impl World {
             self.find_unless(Check::StrayData, &exemptions, detail);
         }
         for (id, what) in unnamed {
-            let is_due = self.source.state().leftovers().any(|(own, _)| {
-                own.server == id
-                    && own.place.pool == SHARED
-                    && !matches!(own.remains, LeftoverKind::Attachment(_))
+            let is_due = self.source.state().leftovers().any(|(leftover, _)| {
+                leftover.server == id
+                    && leftover.place.pool == SHARED
+                    && !matches!(leftover.remains, LeftoverKind::Attachment(_))
             });
             self.find_unless(
                 Check::StrayData,
@@ -114,7 +114,7 @@ impl World {
     pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<ServerId> {
         let state = self.source.state();
         let points = state.points_in_pools().map(|point| (point.server, &point.place));
-        let named = points.chain(state.leftovers().map(|(own, _)| (own.server, &own.place)));
+        let named = points.chain(state.leftovers().map(|(leftover, _)| (leftover.server, &leftover.place)));
         let gone = named.filter(|(_, place)| place.pool == SHARED && !self.source.is_member(place.host));
         gone.map(|(id, _)| id)
             .filter(|id| state.server(*id).is_none_or(|server| server.place.pool != SHARED))
@@ -148,7 +148,7 @@ impl World {
             ("the volume", !is_used && store.volume(id, SHARED).is_some()),
             (
                 "a snapshot",
-                store.snapshots.keys().any(|key| key.1 == id && points().all(|own| own.id != key.2)),
+                store.snapshots.keys().any(|key| key.1 == id && points().all(|point| point.id != key.2)),
             ),
             ("the image", !is_used && points().next().is_none()),
         ];
@@ -163,7 +163,7 @@ impl World {
             engines.filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
-            if let Some((left, _)) = state.leftovers().find(|(own, _)| own.place.host == *host) {
+            if let Some((left, _)) = state.leftovers().find(|(leftover, _)| leftover.place.host == *host) {
                 return Some(format!(
                     "h{host} keeps {:?} of {} in {}",
                     left.remains,

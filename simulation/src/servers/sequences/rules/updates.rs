@@ -32,7 +32,7 @@ impl World {
             .batch(batch)?
             .updated_by
             .values()
-            .filter(|own| self.judge.updates.contains_key(own))
+            .filter(|task| self.judge.updates.contains_key(task))
             .count();
         let has_written =
             engine.is_plugged_in(server, self.now) && self.judge.guests.contains_key(&(Side::Source, host, server));

@@ -95,9 +95,9 @@ pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
     for family in Family::BOTH {
         let (kind, protocol) = if family == Family::V4 { ("0800", "") } else { ("86dd", NO_EXTENSION) };
         let frame = format!("@ll,48,64 0x{}{kind}", raw_mac(nic.mac));
-        for own in nic.addresses.iter().filter(|own| family.has(**own)).take(MAX_ADDRESSES) {
-            let source = compare(family.offsets().0, "==", own.addr().into());
-            for target in open_targets(family, *own, access) {
+        for network in nic.addresses.iter().filter(|network| family.has(**network)).take(MAX_ADDRESSES) {
+            let source = compare(family.offsets().0, "==", network.addr().into());
+            for target in open_targets(family, *network, access) {
                 rules.push(format!("{protocol} {source} {target} {ports} {frame} $PASS"));
             }
         }

@@ -57,9 +57,9 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         Vec::from_iter([begins(NUMBER_AT, text)].into_iter().chain(digits).chain([verdict])).join(" ")
     };
     let invites = INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
-    let back = |own: &IpNet| match own.addr() {
-        IpAddr::V4(own) => format!("ip saddr {own} ip saddr set ip daddr ip daddr set {own} udp checksum set 0"),
-        IpAddr::V6(own) => format!("ip6 saddr {own} ip6 saddr set ip6 daddr ip6 daddr set {own}"),
+    let back = |network: &IpNet| match network.addr() {
+        IpAddr::V4(address) => format!("ip saddr {address} ip saddr set ip daddr ip daddr set {address} udp checksum set 0"),
+        IpAddr::V6(address) => format!("ip6 saddr {address} ip6 saddr set ip6 daddr ip6 daddr set {address}"),
     } + " fwd to \"$PORT\"";
     TOLL_FRAUD_RULES
         .replace("$STATUS", &HEXLOWER.encode(REFUSAL))

@@ -25,16 +25,16 @@ impl ChallengeTargets {
             let mut all = server
                 .profile
                 .addresses()
-                .map(|own| own.address)
-                .chain(server.forwards().map(|own| own.outside.address));
-            all.any(|own| {
-                compute.network_with(own).is_some_and(|own| {
-                    compute.routing_of(own).is_routed && compute.follows(own) == AddressFailover::No
+                .map(|address| address.address)
+                .chain(server.forwards().map(|forwards| forwards.outside.address));
+            all.any(|address| {
+                compute.network_with(address).is_some_and(|network| {
+                    compute.routing_of(network).is_routed && compute.follows(network) == AddressFailover::No
                 })
             })
         };
         let hosts = match server.filter(|server| !has_unknown_way(server)) {
-            Some(server) => Vec::from_iter(server.forwards().and_then(|own| compute.forwarding_host(own))),
+            Some(server) => Vec::from_iter(server.forwards().and_then(|forwards| compute.forwarding_host(forwards))),
             None => compute
                 .engine_hosts()
                 .filter(|host| !compute.is_away(*host) && compute.capabilities_of(*host).is_ok())

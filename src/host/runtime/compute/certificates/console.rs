@@ -56,9 +56,9 @@ impl ConsoleCertificateTask {
     fn new_certificates(&mut self) -> Vec<CertificateIssued> {
         let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
         let views = self.engines.host.views();
-        let own = views.compute.certificates().take_while(|own| has_keys && own.server.is_none());
+        let own = views.compute.certificates().take_while(|certificate| has_keys && certificate.server.is_none());
         let wanted =
-            BTreeMap::from_iter(own.filter_map(|own| own.names.first().zip(own.record.issued.as_ref())));
+            BTreeMap::from_iter(own.filter_map(|certificate| certificate.names.first().zip(certificate.record.issued.as_ref())));
         self.shown
             .extract_if(.., |name, _| !wanted.contains_key(name))
             .for_each(|(name, _)| self.console.remove(&name));

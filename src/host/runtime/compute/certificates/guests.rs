@@ -43,7 +43,7 @@ impl BackgroundTask for GuestCertificateTask {
         let (due, next) =
             (self.due(), if self.next_polls.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) });
         let (results, mut outcome) =
-            (join_all(due.iter().map(|own| self.install(own))).await, BackgroundTaskOutcome::ok(next));
+            (join_all(due.iter().map(|other_due| self.install(other_due))).await, BackgroundTaskOutcome::ok(next));
         for (Due { subject, run, issued }, result) in due.into_iter().zip(results) {
             let (at, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
             let (is_in_use, problem) =
@@ -79,8 +79,8 @@ impl GuestCertificateTask {
     fn due(&mut self) -> Vec<Due> {
         let (host, before, mut due) = (&self.engines.host, std::mem::take(&mut self.next_polls), Vec::new());
         let (views, now) = (host.views(), host.clocks.now().monotonic);
-        let running = views.compute.certificates().filter(|own| own.is_running());
-        for (server, issued) in running.filter_map(|own| own.server.zip(own.record.issued.as_ref())) {
+        let running = views.compute.certificates().filter(|certificate| certificate.is_running());
+        for (server, issued) in running.filter_map(|certificate| certificate.server.zip(certificate.record.issued.as_ref())) {
             if server.place.host == host.identity.host {
                 let key = (issued.pem.key, server.condition.1);
                 let (at, _) = *self.next_polls.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());

@@ -110,7 +110,7 @@ impl CertificateOrderTask {
         if let Some(name) = &due.foreign_name {
             bail!(foreign_name_text(name));
         }
-        let former = match due.former.as_ref().filter(|own| own.directory == settings.directory) {
+        let former = match due.former.as_ref().filter(|certificate_issued| certificate_issued.directory == settings.directory) {
             Some(former) => engines.open_certificate(former).await.ok(),
             None => None,
         };
@@ -158,7 +158,7 @@ impl EngineHost {
             .views()
             .compute
             .acme()
-            .filter(|own| own.settings.directory == settings.directory)
+            .filter(|acme| acme.settings.directory == settings.directory)
             .cloned();
         let former = match former {
             Some(former) => self.secrets.open(former.key, ACCOUNT_KEY.to_owned()).await.ok(),

@@ -61,14 +61,14 @@ impl RenewalWindowTask {
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
         let (views, before) = (self.engines.host.views(), std::mem::take(&mut self.next_polls));
         let settings = &views.compute.acme()?.settings;
-        let all = views.compute.certificates().filter_map(|own| own.record.issued.as_ref());
-        let all = Vec::from_iter(all.filter(|own| own.directory == settings.directory && now < own.renew_at));
+        let all = views.compute.certificates().filter_map(|certificate| certificate.record.issued.as_ref());
+        let all = Vec::from_iter(all.filter(|certificate_issued| certificate_issued.directory == settings.directory && now < certificate_issued.renew_at));
         // An authority that finds each new certificate overdue causes no more than one order in that time.
-        let first = |own: &CertificateIssued| {
-            (own.pem.key, before.get(&own.pem.key).copied().unwrap_or(now.after(WAITS.0)))
+        let first = |certificate_issued: &CertificateIssued| {
+            (certificate_issued.pem.key, before.get(&certificate_issued.pem.key).copied().unwrap_or(now.after(WAITS.0)))
         };
         self.next_polls = all.iter().copied().map(first).collect();
-        let due = all.into_iter().find(|own| self.next_polls.get(&own.pem.key).is_some_and(|at| *at <= now))?;
+        let due = all.into_iter().find(|certificate_issued| self.next_polls.get(&certificate_issued.pem.key).is_some_and(|at| *at <= now))?;
         Some((settings.clone(), due.clone()))
     }
 }

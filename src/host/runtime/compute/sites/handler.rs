@@ -134,7 +134,7 @@ impl SiteHandler {
 
     fn take_permit(&self, site: &Site) -> Result<Permit, Problem> {
         let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
-        permits.retain(|_, own| 1 < Arc::strong_count(own));
+        permits.retain(|_, semaphore| 1 < Arc::strong_count(semaphore));
         let own = permits.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
         Arc::clone(own).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
     }
@@ -219,7 +219,7 @@ impl SiteHandler {
         let has_work = || {
             let compute = &host.views().compute;
             let mut stopped = compute.taken_from(&site.name).filter(|server| !open.contains(&server.id));
-            stopped.any(|server| compute.source_server(server.id).is_some_and(|own| own.returning.is_some()))
+            stopped.any(|server| compute.source_server(server.id).is_some_and(|server| server.returning.is_some()))
         };
         for _ in (0..=done.len()).take_while(|_| has_work()) {
             let (open, done) = (open.clone(), done.clone());
@@ -346,7 +346,7 @@ impl SiteHandler {
 
     async fn keep_point(&self, site: &Site, offer: &Offer, arrival: Arrival) -> Result<(), Problem> {
         let (server, point, pool) = (offer.copy.server, offer.copy.point, offer.admission.request.to_pool.clone());
-        let is_kept = self.engines.host.views().compute.points_from_site(server).any(|own| own.id == point);
+        let is_kept = self.engines.host.views().compute.points_from_site(server).any(|recovery_point| recovery_point.id == point);
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and it must count all the same.
         if bytes == 0
@@ -382,9 +382,9 @@ impl SiteHandler {
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let own = compute.server(server).filter(|own| compute.point(server, point, &own.place).is_some());
-                if let Some(own) = own {
-                    return Ok(transfer_of(EpochToken { server, epoch: own.epoch }, point, &own.place));
+                let own = compute.server(server).filter(|other_server| compute.point(server, point, &other_server.place).is_some());
+                if let Some(other_server) = own {
+                    return Ok(transfer_of(EpochToken { server, epoch: other_server.epoch }, point, &other_server.place));
                 }
             }
             if KEEP_ALIVE_INTERVAL <= reported.elapsed() {

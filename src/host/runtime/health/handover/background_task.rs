@@ -85,7 +85,7 @@ impl HandoverTask {
             let (compute, mut copies) = (&views.compute, lock(&self.stores.copies));
             let active = views.hosts.rows().filter(|row| row.state == HostState::Active).map(|row| row.host);
             let others =
-                active.filter(|own| *own != this && compute.host(*own).is_some() && !compute.is_away(*own));
+                active.filter(|host| *host != this && compute.host(*host).is_some() && !compute.is_away(*host));
             phone_states.poll(compute, this, now);
             let arrived = copies.poll(compute, this);
             let others = Vec::from_iter(others);
@@ -98,7 +98,7 @@ impl HandoverTask {
             let note =
                 |stores: &Stores, (server, former)| stores.note_arrival(server, former).and(stores.cut_calls(server));
             outcomes = self
-                .with_stores(move |stores| arrived.into_iter().map(|own| note(stores, own)).collect())
+                .with_stores(move |stores| arrived.into_iter().map(|entry| note(stores, entry)).collect())
                 .await;
         }
         let asked = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());

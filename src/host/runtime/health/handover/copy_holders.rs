@@ -27,7 +27,7 @@ pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Opti
     } else if moves.any(|task| task.work.target().is_some_and(|to| to.host == this)) {
         Some(ASK_INTERVAL_DURING_MOVE)
     } else {
-        compute.recoveries(server).any(|own| own.host == this).then_some(ASK_INTERVAL)
+        compute.recoveries(server).any(|recovery| recovery.host == this).then_some(ASK_INTERVAL)
     }
 }
 
@@ -39,9 +39,9 @@ pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -
         (server.id, host).hash(&mut hasher);
         hasher.finish()
     };
-    let sharing = || compute.sharing_hosts(server).map(|own| own.host);
+    let sharing = || compute.sharing_hosts(server).map(|recovery| recovery.host);
     match interval(compute, host, server) {
-        Some(ASK_INTERVAL) if sharing().any(|own| own == host) => {
+        Some(ASK_INTERVAL) if sharing().any(|host_id| host_id == host) => {
             sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_COPY_HOLDERS
         }
         other => other.is_some(),

@@ -108,7 +108,7 @@ impl Stores {
         let recording = recordings.systems.get(&RecordedSystem::Server(*server));
         let (has_let_go, open_since) = (
             !is_own && recording.is_none(),
-            recording.and_then(|own| own.ledger.oldest_announced()).map_or(0, micros),
+            recording.and_then(|recording| recording.ledger.oldest_announced()).map_or(0, micros),
         );
         drop(recordings);
         let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
@@ -156,7 +156,7 @@ impl Stores {
             } else if owner == Some(this) && response.is_whole {
                 lacks.retain(|missing_calls| missing_calls.host != from || !response.has_stopped_recording);
                 for missing_calls in lost {
-                    let is_known = lacks.iter().any(|own| (own.host, own.until) == (missing_calls.host, missing_calls.until));
+                    let is_known = lacks.iter().any(|lack| (lack.host, lack.until) == (missing_calls.host, missing_calls.until));
                     lacks.extend((!is_known).then_some(MissingCalls { open_since: 0, ..*missing_calls }));
                 }
                 if let Some(copied) = response.copied
@@ -172,7 +172,7 @@ impl Stores {
     /// Notes that a server has come, whose last calls only its former host has.
     pub(super) fn note_arrival(&self, server: ServerId, former: HostId) -> io::Result<()> {
         let copied = lock(&self.copies).copied(server).filter(|copied| copied.host == former);
-        let (since, open_since) = copied.map(|own| (own.until, own.open_since)).unwrap_or_default();
+        let (since, open_since) = copied.map(|copied| (copied.until, copied.open_since)).unwrap_or_default();
         let missing_calls = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
         match (self.settings(server).filter(RecordingSettings::keeps_calls), self.sensors.calls.store().as_mut()) {
             (Some(settings), Some(store)) => store.change_gaps(&settings.folder, |lacks| lacks.push(missing_calls)),

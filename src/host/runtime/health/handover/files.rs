@@ -126,7 +126,7 @@ impl Copies {
         } else {
             link.has_more = !is_current && (response.has_changes || !file_selection.calls);
             self.copied
-                .extend(response.copied.filter(|own| is_current && own.host == from).map(|own| (file_selection.server, own)));
+                .extend(response.copied.filter(|copied| is_current && copied.host == from).map(|copied| (file_selection.server, copied)));
         }
         link.has_more
     }

@@ -83,7 +83,7 @@ impl PhoneStateCache {
     /// Notes the servers that have come, and forgets those that cannot come any more.
     pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
         let here = || compute.servers().filter(|server| server.place.host == this);
-        let is_new = |server: &&Server| self.own.as_ref().is_some_and(|own| !own.contains(&server.id));
+        let is_new = |server: &&Server| self.own.as_ref().is_some_and(|servers| !servers.contains(&server.id));
         for server in Vec::from_iter(here().filter(is_new)) {
             let arrived_at = Some(now);
             if server.former_place.is_some() {
