@@ -26,7 +26,7 @@ const TEXT_FORMAT: HeaderValue = HeaderValue::from_static("text/plain; version=0
 /// Answers a caller who may read metrics.
 pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
-    let text = exposition(&reads.cluster(), &reads.monitoring_counters(), (&app.version, reads.now()))
+    let text = exposition(&reads.cluster(), &reads.monitoring_counters(), &app.version, reads.now())
         + &access(app)
         + &alerts::exposition(app)
         + &servers::exposition(app)
@@ -133,7 +133,7 @@ fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, (version, now): (&str, Timestamp)) -> String {
+fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, version: &str, now: Timestamp) -> String {
     use Kind::Gauge;
     let mut to = Exposition::default();
     to.family(Gauge, "palisade_build_info", "Always 1, with the version as a label.")

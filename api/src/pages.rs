@@ -91,7 +91,7 @@ impl Pages {
     /// that have gone since, and new rows are on no page.
     pub(crate) fn page<T, K: Hash>(
         &self,
-        (views, now): (&ReadModels, Timestamp),
+        views: &ReadModels, now: Timestamp,
         (all, page): (Vec<T>, Page),
         key: impl Fn(&T) -> K,
     ) -> List<T> {

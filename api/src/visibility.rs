@@ -90,7 +90,7 @@ impl Viewer<'_> {
         self,
         index: LogIndex,
         mut envelope: Envelope,
-        (filter, only_matching): (&EntryFilter, bool),
+        filter: &EntryFilter, only_matching: bool,
     ) -> Option<Entry> {
         let was_empty = envelope.events.is_empty();
         self.hide_events(&mut envelope);

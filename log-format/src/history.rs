@@ -81,7 +81,7 @@ impl<D: Disk> History<D> {
             // chapter.
             return self.wal.entries(from, until.min(seal.last.index.next()), max_bytes);
         }
-        let read = chapters.read(&*self.disk, &self.data, &seal, (from, until, max_bytes));
+        let read = chapters.read(&*self.disk, &self.data, &seal, from, until, max_bytes);
         if read.is_err() {
             chapters.open = None;
         }
@@ -147,7 +147,7 @@ impl<D: Disk> Chapters<D> {
         disk: &D,
         data: &Path,
         seal: &Seal,
-        (from, until, max_bytes): (LogIndex, LogIndex, u64),
+        from: LogIndex, until: LogIndex, max_bytes: u64,
     ) -> Result<Vec<LogEntry>, ChapterError> {
         let is_before = |(next, reader): &(LogIndex, ChapterReader<D>)| {
             *next <= from && reader.seal().chapter == seal.chapter

@@ -153,7 +153,7 @@ pub fn apply<D: Disk>(
     data: &Path,
     identity: &WalIdentity,
     order: &RepairRequest,
-    (entries, members): (&[LogEntry], &[ConfState]),
+    entries: &[LogEntry], members: &[ConfState],
 ) -> Result<(), RepairError> {
     let _lock = wal::lock(disk, data)?;
     let batch = order.damage.batch;

@@ -393,14 +393,14 @@ impl<D: Disk> Spool<D> {
                 BLOCK_BYTES
             }
         };
-        let written = self.write(offset, (&mut bytes, header), &numbered);
+        let written = self.write(offset, &mut bytes, header, &numbered);
         written.map_err(|source| self.poison(source))
     }
 
     fn write(
         &mut self,
         offset: u64,
-        (bytes, mut header): (&mut [u8], BatchHeader),
+        bytes: &mut [u8], mut header: BatchHeader,
         records: &[Numbered],
     ) -> Result<(), DiskError> {
         let Some(segment) = self.segments.back_mut() else {

@@ -66,7 +66,7 @@ impl Folded {
     /// Reads [`Folded::attack_frames`], which must have this hash. Parts in `held` are shared.
     pub fn read_attacks<E: From<StateError>>(
         &mut self,
-        (hash, held): ([u8; 32], &[Part]),
+        hash: [u8; 32], held: &[Part],
         next: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<(), E> {
         self.views.attacks = crate::read::AttackLog::from_frames(held, next)?;

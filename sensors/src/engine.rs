@@ -477,16 +477,16 @@ impl Engine {
                 }
                 StreamItem::NotSip { line, is_proven } => {
                     let client = (segment.path(), source_port);
-                    self.not_sip(client, (&line, is_proven), seen, findings);
+                    self.not_sip(client, &line, is_proven, seen, findings);
                 }
                 StreamItem::TlsClientHello { is_proven } if !self.prepared.tls.has(destination_port) => {
                     let client = (segment.path(), source_port);
-                    self.not_sip(client, (b"(TLS)", is_proven), seen, findings);
+                    self.not_sip(client, b"(TLS)", is_proven, seen, findings);
                 }
                 StreamItem::TlsClientHello { is_proven } => has_hello = is_proven,
                 StreamItem::UpgradeRefused { status: _, is_proven } => {
                     let client = (segment.path_back(), destination_port);
-                    self.not_sip(client, (b"(refused as WebSocket)", is_proven), seen, findings);
+                    self.not_sip(client, b"(refused as WebSocket)", is_proven, seen, findings);
                 }
                 StreamItem::TlsEnded(ended) => self.tls_ended(&ended, seen, findings),
             }
@@ -548,7 +548,7 @@ impl Engine {
                     } else if self.service.is_on() {
                         self.follow_service(message, datagram, origin, seen);
                     }
-                    return self.sip_message((message, method, datagram), origin, seen, findings);
+                    return self.sip_message(message, method, datagram, origin, seen, findings);
                 }
                 Err(error) => match error.kind {
                     ErrorKind::Empty => return self.statistics.keepalives += 1,
@@ -566,7 +566,7 @@ impl Engine {
     /// from it.
     fn sip_message(
         &mut self,
-        (message, method, datagram): (&Message<'_>, &[u8], &Datagram<'_>),
+        message: &Message<'_>, method: &[u8], datagram: &Datagram<'_>,
         origin: Origin,
         seen: PacketContext,
         findings: &mut Vec<Finding>,

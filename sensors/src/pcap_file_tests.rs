@@ -12,14 +12,14 @@ fn ordinary_records_are_read_without_libpcap() {
     for magic in [MICROS, NANOS] {
         // Several blocks, whose borders cut records.
         let records: Vec<[u32; 3]> = (0..700).map(|number| [number, number * 1_000, number * 3]).collect();
-        assert_eq!(check("ordinary", &file((magic, 65_535), &records)), (700, 0));
+        assert_eq!(check("ordinary", &file(magic, 65_535, &records)), (700, 0));
     }
 }
 
 #[test]
 fn libpcap_goes_on_at_an_odd_record() {
     for odd in [[1 << 31, 0, 60], [1, 1_000_000, 60], [1, 0, 200_000]] {
-        assert_eq!(check("odd", &file((MICROS, 262_144), &[[1, 0, 60], odd, [2, 0, 60]])), (3, 3));
+        assert_eq!(check("odd", &file(MICROS, 262_144, &[[1, 0, 60], odd, [2, 0, 60]])), (3, 3));
     }
 }
 
@@ -31,7 +31,7 @@ proptest! {
         records in proptest::collection::vec([0..9_u32, 0..1_100_000_u32, 0..100_u32], 0..8),
         cut in 0..40_usize,
     ) {
-        let bytes = file((magic, snap_length), &records);
+        let bytes = file(magic, snap_length, &records);
         check("any", &bytes[..bytes.len().saturating_sub(cut).max(24)]);
     }
 }
@@ -55,7 +55,7 @@ fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
 }
 
 /// An Ethernet capture. Each record is its seconds, its fraction of a second and its length.
-fn file((magic, snap_length): (u32, u32), records: &[[u32; 3]]) -> Vec<u8> {
+fn file(magic: u32, snap_length: u32, records: &[[u32; 3]]) -> Vec<u8> {
     let mut bytes = magic.to_ne_bytes().to_vec();
     bytes.extend([2_u16, 4].into_iter().flat_map(u16::to_ne_bytes));
     bytes.extend([0, 0, snap_length, 1].into_iter().flat_map(u32::to_ne_bytes));

@@ -210,7 +210,7 @@ impl NonceEcho {
     }
 
     /// Notes that a victim sent a nonce to a source.
-    pub(crate) fn sent(&mut self, to: IpAddr, (by, is_ours): (IpAddr, bool), nonce: &[u8], now: Timestamp) {
+    pub(crate) fn sent(&mut self, to: IpAddr, by: IpAddr, is_ours: bool, nonce: &[u8], now: Timestamp) {
         self.rotate(now);
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
@@ -270,7 +270,7 @@ impl NonceEcho {
         &mut self,
         to: IpAddr,
         by: IpAddr,
-        (tag, origin): (&[u8], TagOrigin),
+        tag: &[u8], origin: TagOrigin,
         now: Timestamp,
     ) {
         self.rotate(now);
@@ -551,7 +551,7 @@ mod tests {
     #[test]
     fn an_echo_counts_only_for_its_source_victim_and_nonce() {
         let mut echo = echo(100);
-        echo.sent(SOURCE, (VICTIM, true), b"n", at(0));
+        echo.sent(SOURCE, VICTIM, true, b"n", at(0));
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Own);
         assert_eq!(echo.echo(SOURCE, VICTIM, b"m", at(1)), Echo::Nothing);
         assert_eq!(echo.echo(VICTIM, SOURCE, b"n", at(1)), Echo::Nothing);
@@ -568,7 +568,7 @@ mod tests {
             ("028c63d1fdf1b1daa5c0338e3910468e.", true),
             ("as3f2b91c0", true),
         ] {
-            echo.sent_tag(SOURCE, VICTIM, (tag.as_bytes(), TagOrigin::Refused), at(0));
+            echo.sent_tag(SOURCE, VICTIM, tag.as_bytes(), TagOrigin::Refused, at(0));
             let origin = if proves { TagOrigin::Refused } else { TagOrigin::Predictable };
             assert_eq!(echo.tag_echo(SOURCE, VICTIM, tag.as_bytes(), at(1)), Some(origin), "{tag}");
         }
@@ -578,7 +578,7 @@ mod tests {
     fn a_tag_that_another_source_was_sent_is_no_proof() {
         let (mut echo, other) = (echo(100), address("203.0.113.9"));
         for source in [other, other, SOURCE, SOURCE] {
-            echo.sent_tag(source, VICTIM, (b"constant", TagOrigin::Refused), at(0));
+            echo.sent_tag(source, VICTIM, b"constant", TagOrigin::Refused, at(0));
         }
         let origins = [other, SOURCE].map(|source| echo.tag_echo(source, VICTIM, b"constant", at(1)));
         assert_eq!(origins, [Some(TagOrigin::Refused), Some(TagOrigin::Predictable)]);
@@ -603,8 +603,8 @@ mod tests {
     #[test]
     fn an_outsider_cannot_void_a_nonce_by_repeating_it() {
         let mut echo = echo(100);
-        echo.sent(SOURCE, (VICTIM, true), b"n", at(0));
-        echo.sent(address("192.0.2.3"), (address("203.0.113.9"), false), b"n", at(0));
+        echo.sent(SOURCE, VICTIM, true, b"n", at(0));
+        echo.sent(address("192.0.2.3"), address("203.0.113.9"), false, b"n", at(0));
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Own);
     }
 
@@ -612,13 +612,13 @@ mod tests {
     fn a_nonce_is_known_for_five_to_ten_minutes() {
         for (sent, known_until, forgotten) in [(0, 299, 600), (299, 598, 900)] {
             let mut echo = echo(100);
-            echo.sent(SOURCE, (VICTIM, true), b"first", at(0));
-            echo.sent(SOURCE, (VICTIM, true), b"n", at(sent));
+            echo.sent(SOURCE, VICTIM, true, b"first", at(0));
+            echo.sent(SOURCE, VICTIM, true, b"n", at(sent));
             assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(known_until)), Echo::Own);
             assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(forgotten)), Echo::Nothing);
         }
         let mut long_silence = echo(100);
-        long_silence.sent(SOURCE, (VICTIM, true), b"n", at(0));
+        long_silence.sent(SOURCE, VICTIM, true, b"n", at(0));
         assert_eq!(long_silence.echo(SOURCE, VICTIM, b"n", at(100_000)), Echo::Nothing);
     }
 
@@ -626,7 +626,7 @@ mod tests {
     fn as_many_nonces_as_promised_are_all_known_and_no_others() {
         let mut echo = echo(50_000);
         for number in 0..50_000_u32 {
-            echo.sent(SOURCE, (VICTIM, true), &number.to_le_bytes(), at(0));
+            echo.sent(SOURCE, VICTIM, true, &number.to_le_bytes(), at(0));
         }
         assert_eq!(echo.lost(), 0);
         assert!(
@@ -643,7 +643,7 @@ mod tests {
     fn the_oldest_nonces_are_evicted_first() {
         let mut echo = echo(1_000);
         for number in 0..10_000_u32 {
-            echo.sent(SOURCE, (VICTIM, true), &number.to_le_bytes(), at(0));
+            echo.sent(SOURCE, VICTIM, true, &number.to_le_bytes(), at(0));
         }
         assert_eq!(echo.lost(), 0);
         assert!(
@@ -663,18 +663,18 @@ mod tests {
         for (by_first, by_then) in [(VICTIM, VICTIM), (VICTIM, address("2001:db8::5"))] {
             for (first, then) in [(attacker, SOURCE), (SOURCE, attacker)] {
                 let mut echo = echo(100);
-                echo.sent(SOURCE, (VICTIM, true), b"own", at(0));
-                echo.sent(first, (by_first, true), b"n", at(0));
-                echo.sent(first, (by_first, true), b"n", at(0));
-                echo.sent(then, (by_then, true), b"n", at(0));
+                echo.sent(SOURCE, VICTIM, true, b"own", at(0));
+                echo.sent(first, by_first, true, b"n", at(0));
+                echo.sent(first, by_first, true, b"n", at(0));
+                echo.sent(then, by_then, true, b"n", at(0));
                 assert_eq!(echo.echo(first, by_first, b"n", at(1)), Echo::Shared);
                 assert_eq!(echo.echo(SOURCE, VICTIM, b"own", at(1)), Echo::Own);
                 assert_eq!(echo.echo(then, by_then, b"n", at(599)), Echo::Shared);
             }
         }
         let mut one_64 = echo(100);
-        one_64.sent(address("2001:db8::1"), (VICTIM, true), b"n", at(0));
-        one_64.sent(address("2001:db8::2"), (VICTIM, true), b"n", at(0));
+        one_64.sent(address("2001:db8::1"), VICTIM, true, b"n", at(0));
+        one_64.sent(address("2001:db8::2"), VICTIM, true, b"n", at(0));
         assert_eq!(one_64.echo(address("2001:db8::1"), VICTIM, b"n", at(1)), Echo::Own);
     }
 
@@ -683,8 +683,8 @@ mod tests {
         let proxy = address("192.0.2.3");
         let mut echo = echo(100);
         for _ in 0..2 {
-            echo.sent(proxy, (VICTIM, true), b"n", at(0));
-            echo.sent(SOURCE, (proxy, true), b"n", at(0));
+            echo.sent(proxy, VICTIM, true, b"n", at(0));
+            echo.sent(SOURCE, proxy, true, b"n", at(0));
         }
         assert_eq!(echo.echo(SOURCE, proxy, b"n", at(1)), Echo::Own);
         assert_eq!(echo.echo(proxy, VICTIM, b"n", at(1)), Echo::Own);
@@ -693,7 +693,7 @@ mod tests {
     #[test]
     fn tags_are_no_nonces() {
         let mut echo = echo(100);
-        echo.sent_tag(SOURCE, VICTIM, (b"n", TagOrigin::Answered), at(0));
+        echo.sent_tag(SOURCE, VICTIM, b"n", TagOrigin::Answered, at(0));
         assert_eq!(echo.tag_echo(SOURCE, VICTIM, b"n", at(1)), Some(TagOrigin::Answered));
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Nothing);
     }
@@ -702,7 +702,7 @@ mod tests {
     fn the_same_nonce_sent_again_takes_no_more_room() {
         let mut echo = echo(4);
         for _ in 0..1_000 {
-            echo.sent(SOURCE, (VICTIM, true), b"n", at(0));
+            echo.sent(SOURCE, VICTIM, true, b"n", at(0));
         }
         assert_eq!(echo.lost(), 0);
     }

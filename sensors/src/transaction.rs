@@ -124,7 +124,7 @@ impl Transactions {
         mut attempt: Attempt,
         now: Timestamp,
     ) -> Option<u64> {
-        let (key, secret) = (self.transaction((path, attempt.kind), request), self.key);
+        let (key, secret) = (self.transaction(path, attempt.kind, request), self.key);
         let waiting = self.expire(attempt.kind, now);
         if waiting.table.len() == 0 {
             waiting.kinds = 0;
@@ -171,7 +171,7 @@ impl Transactions {
 
     /// Notes a provisional response to a call, which servers send after their check.
     pub(crate) fn tried(&mut self, path: Path, response: Request<'_, '_>) {
-        let key = self.transaction((path, AttackKind::Invite), response);
+        let key = self.transaction(path, AttackKind::Invite, response);
         self.get(key).into_iter().for_each(|transaction| transaction.attempt.is_watched = false);
     }
 
@@ -189,7 +189,7 @@ impl Transactions {
     /// Finds the request of a final response.
     pub(crate) fn answered(
         &mut self,
-        (path, kind): (Path, AttackKind),
+        path: Path, kind: AttackKind,
         request: Request<'_, '_>,
         status: u16,
         now: Timestamp,
@@ -197,7 +197,7 @@ impl Transactions {
         if self.expire(kind, now).kinds & bit_of(kind) == 0 {
             return Answered::Unknown;
         }
-        let key = self.transaction((path, kind), request);
+        let key = self.transaction(path, kind, request);
         let Some(Some(transaction)) = self.waiting(kind).table.get_mut(&key) else {
             return Answered::Unknown;
         };
@@ -279,7 +279,7 @@ impl Transactions {
         if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests }
     }
 
-    fn transaction(&self, (path, kind): (Path, AttackKind), (message, branch): Request<'_, '_>) -> u64 {
+    fn transaction(&self, path: Path, kind: AttackKind, (message, branch): Request<'_, '_>) -> u64 {
         let hash = self
             .key
             .hash(Purpose::Transaction)

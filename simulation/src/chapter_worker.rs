@@ -48,7 +48,7 @@ impl RepairSource for Other {
     }
 
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
-        let part = fetch::file_part((&self.disk, &self.data), (chapter, name), offset, PART_BYTES);
+        let part = fetch::file_part(&self.disk, &self.data, (chapter, name), offset, PART_BYTES);
         part.map_err(|reason| BulkError::Refused { host: self.host, reason })
     }
 }
@@ -88,7 +88,7 @@ impl ChapterWorker {
     /// Starts the work on a host's chapters.
     pub(crate) fn open(
         &mut self,
-        (disk, data): (MemoryDisk, PathBuf),
+        disk: MemoryDisk, data: PathBuf,
         cluster: ClusterId,
         history: History<MemoryDisk>,
     ) {

@@ -394,7 +394,7 @@ impl Drive {
             };
             let offers = range.map_or(vec![Vec::new()], |(first, last)| fetch(first, last));
             let apply = |entries: &Vec<LogEntry>| {
-                repair::apply(&self.disk, &self.data, &self.identity, &order, (entries, &[])).is_ok()
+                repair::apply(&self.disk, &self.data, &self.identity, &order, entries, &[]).is_ok()
             };
             if !offers.iter().any(apply) {
                 return false;

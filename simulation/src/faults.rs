@@ -324,12 +324,12 @@ impl Faults {
         let class = *self.prng.pick(&sudden)?;
         let (host, other) = (*self.prng.pick(hosts)?, *self.prng.pick(hosts)?);
         let mut prng = self.prng.fork();
-        let fault = fault(class, (host, other), hosts, &mut prng);
+        let fault = fault(class, host, other, hosts, &mut prng);
         (!self.has_ended && self.is_on(class)).then_some(fault)
     }
 }
 
-fn fault(class: Class, (host, other): (HostId, HostId), hosts: &[HostId], prng: &mut Prng) -> Fault {
+fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
     let down = Duration::from_millis(20) + prng.up_to(MOST_DOWN);
     let end = if prng.chance(500) { End::PowerCut } else { End::Killed };
     match class {
@@ -344,7 +344,7 @@ fn fault(class: Class, (host, other): (HostId, HostId), hosts: &[HostId], prng: 
         Class::DiskError => Fault::Doom { host, doom: WriteFault::Error { fault: disk_fault(prng), end }, down },
         Class::Rot => Fault::Rot { host, rot: Rot::draw(prng), down },
         Class::Split if prng.chance(400) => Fault::Heal,
-        Class::Split => Fault::Split { cut: split(prng, (host, other), hosts) },
+        Class::Split => Fault::Split { cut: split(prng, host, other, hosts) },
         Class::Clog => Fault::Clog { from: host, to: other, time: prng.up_to(MOST_DOWN) },
         Class::Reset => Fault::Reset { one: host, other },
         Class::Pause => Fault::Pause { host, time: prng.up_to(MOST_PAUSE) },
@@ -404,7 +404,7 @@ fn skew(prng: &mut Prng) -> Skew {
 
 /// Isolates one host, one direction, or the incoming messages of one host, or cuts any set of
 /// directions.
-fn split(prng: &mut Prng, (host, other): (HostId, HostId), hosts: &[HostId]) -> Vec<(HostId, HostId)> {
+fn split(prng: &mut Prng, host: HostId, other: HostId, hosts: &[HostId]) -> Vec<(HostId, HostId)> {
     let kind = prng.below(4);
     let directions = hosts.iter().flat_map(|from| hosts.iter().map(|to| (*from, *to)));
     directions

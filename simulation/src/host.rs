@@ -259,10 +259,10 @@ impl Host {
         };
         let (disk, data) = self.drive.place();
         let history = || History::new(Arc::new(disk.clone()), data, reader.clone());
-        self.chapter_worker.open((disk.clone(), data.to_owned()), CLUSTER, history());
+        self.chapter_worker.open(disk.clone(), data.to_owned(), CLUSTER, history());
         let history = history();
         let fold = |folded: &mut Folded, _| state::fold(&history, folded, commit, &mut |_| {});
-        let restored_state = state::restore((&history, commit), Folded::default(), others, fold);
+        let restored_state = state::restore(&history, commit, Folded::default(), others, fold);
         let (folded, ()) =
             restored_state.map_err(|error| BootError::Repair(format!("{:#}", error.root_cause())))?;
         let seals = history.seals()?;

@@ -102,7 +102,7 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    pub(crate) fn new(mut prng: Prng, planted: Planted, (hosts, deltas): (&'static [HostId], u64)) -> Self {
+    pub(crate) fn new(mut prng: Prng, planted: Planted, hosts: &'static [HostId], deltas: u64) -> Self {
         let submission_gap = prng.between(Duration::from_millis(100), Duration::from_millis(1_500));
         let sense_gap = prng.between(Duration::from_millis(50), Duration::from_millis(1_500));
         Self {

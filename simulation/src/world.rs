@@ -256,7 +256,7 @@ impl World {
         let faults = Faults::draw(prng.fork(), without.collect());
         let network = Network::new(prng.fork(), faults.link_quality);
         let founders = faults.founders();
-        let workload = Workload::new(prng.fork(), planted, (founders, faults.deltas));
+        let workload = Workload::new(prng.fork(), planted, founders, faults.deltas);
         let (max_uncommitted, max_tail) = (faults.max_uncommitted, faults.max_tail);
         let spool_bytes = faults.spool_bytes;
         let chapters = chapter_settings(&faults);
@@ -328,7 +328,7 @@ impl World {
             | Event::WriterTakes(..)
             | Event::WriterFinishes(..)
             | Event::WriterIdles(..) => {}
-            Event::Arrives { from, to, message } => self.arrives((from, to), message),
+            Event::Arrives { from, to, message } => self.arrives(from, to, message),
             Event::Fault => return self.fault(),
             Event::Restart(host) => return self.restart(host),
             Event::GoesOn(host) => self.go_on(host),

@@ -102,7 +102,7 @@ fn impairment(call: &Call) -> Option<Verdict> {
     );
     let harmed = bad.iter().filter(|(.., (timeline, _))| cost_of_delay(trip) < timeline.grade.cost(timeline.worst_degradation()));
     let traces =
-        Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, (*index, leg), *is_inbound)));
+        Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)));
     let worst = |origin| {
         let own = traces.iter().filter(|trace| trace.origin == origin);
         own.max_by(|one, other| one.worst.degradation.percent().total_cmp(&other.worst.degradation.percent()))
@@ -120,7 +120,7 @@ fn impairment(call: &Call) -> Option<Verdict> {
         .or_else(|| delayed(call).filter(|_| !bad.is_empty()))
 }
 
-fn trace<'a>(call: &'a Call, (index, leg): (usize, &'a Leg), is_inbound: bool) -> Trace<'a> {
+fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
     let (left, reported) = (leg.leg_audio.leaving.worst, leg.leg_audio.leaving.worst_reported);
     let source = left.source.filter(|(_, arrived)| explains(*arrived, left.degradation));
     let (origin, (index, leg), worst) =

@@ -54,7 +54,7 @@ impl LegAudio {
         // Streams beyond the bound count towards the last one of their direction.
         let own = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
         let Some(stream) = own.max_by_key(|stream| is_it(stream)) else { return };
-        let delta = stream.grow((id, reading), [before, now], codec);
+        let delta = stream.grow(id, reading, [before, now], codec);
         if !Stream::is_audio(now.payload_type, codec) {
             return stream.total = stream.total.plus(delta.tally);
         }
@@ -90,7 +90,7 @@ impl LegAudio {
     /// The same for what leaves, once all legs know what has arrived.
     pub(crate) fn end_leaving(
         &mut self,
-        (span, silence): (Span, Option<State>),
+        span: Span, silence: Option<State>,
         source: Option<(usize, Degradation)>,
         is_phone: bool,
     ) {

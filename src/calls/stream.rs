@@ -59,7 +59,7 @@ impl Stream {
     /// this if the leg has too many.
     pub(crate) fn grow(
         &mut self,
-        (id, reading): (StreamId, u64),
+        id: StreamId, reading: u64,
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
     ) -> StreamDelta {

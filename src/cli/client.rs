@@ -166,7 +166,7 @@ impl Client {
     /// The same for a change that is refused if the version has changed since it was read.
     pub async fn ask_if_unchanged(
         &self,
-        (method, path): (&str, &str),
+        method: &str, path: &str,
         body: &Value,
         version: u64,
     ) -> Result<Answer, ClientError> {

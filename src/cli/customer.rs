@@ -110,7 +110,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Resume(Named { name, host }) => customers::resume(host, name)?,
         Command::Remove { customer: Named { name, host }, yes, purge } => {
-            customers::remove(host, name, (*yes, *purge))?
+            customers::remove(host, name, *yes, *purge)?
         }
         Command::Undelete { customer: Named { name, host }, new } => {
             deleted::undelete_customer(host, name, new.as_ref())?

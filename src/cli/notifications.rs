@@ -133,7 +133,7 @@ fn choose(Choose { user, alerts, each_attack, daily, host }: &Choose) -> Result<
     let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
     let path = format!("{owner}/notifications");
     if alerts.is_some() || each_attack.is_some() || daily.is_some() {
-        let _: IgnoredAny = requests::edit(host, &path, ("PUT", &path), |before: MailChoiceShown| {
+        let _: IgnoredAny = requests::edit(host, &path, "PUT", &path, |before: MailChoiceShown| {
             Ok(MailChoice {
                 alerts: is_on(*alerts),
                 each_attack: is_on(*each_attack).unwrap_or(before.each_attack),

@@ -93,7 +93,7 @@ pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) ->
 pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
     host: &Host,
     read_path: &str,
-    (method, path): (&str, &str),
+    method: &str, path: &str,
     edit: impl Fn(Shown) -> Result<Body, Failure>,
 ) -> Result<Written, Failure> {
     let mut round = 1;
@@ -103,7 +103,7 @@ pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>
         let body = request(&edit(read(shown)?)?)?;
         let version = tag.context("the host's answer has no ETag")?;
         let answer = confirming(path, |path| {
-            block_on(host.client()?.ask_if_unchanged((method, path), &body, version))
+            block_on(host.client()?.ask_if_unchanged(method, path, &body, version))
         })?;
         if answer.status != 412 || round == api_types::MAX_CHANGE_ROUNDS {
             return read_change(answer);

@@ -187,7 +187,7 @@ fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> 
 
 fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
     let draft = |_: IgnoredAny| Ok(PutPreset { preset: preset.name().into() });
-    let answer: SettingsChanged = requests::edit(host, PATH, ("PUT", "/settings/firewall/preset"), draft)?;
+    let answer: SettingsChanged = requests::edit(host, PATH, "PUT", "/settings/firewall/preset", draft)?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }

@@ -113,7 +113,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
         }
         if let Some(envelope) = envelope {
             if state::has_expired(&envelope) {
-                return Err(expired(log, until, (entry.index, last)));
+                return Err(expired(log, until, entry.index, last));
             }
             folded.fold(entry.index, &envelope);
         }
@@ -135,7 +135,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
 }
 
 /// The refusal of a time whose events have expired from this entry on.
-fn expired(log: &LogView<StdDisk>, until: Option<Until>, (first, last): (LogIndex, LogIndex)) -> Failure {
+fn expired(log: &LogView<StdDisk>, until: Option<Until>, first: LogIndex, last: LogIndex) -> Failure {
     let Some(until) = until else {
         return anyhow!("events of entry {first} have expired, and no saved state behind it is sound").into();
     };

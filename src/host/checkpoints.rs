@@ -133,8 +133,8 @@ impl Checkpoints {
         let database = open_database(&making).ok_or_else(|| CheckpointsError::Closed(making.clone()))?;
         let (new, old) = (Parts::of::<ReadModels>(&making), Parts::of::<ReadModels>(&self.path(DIRECTORY)));
         new.link(&old, &folded.views.parts());
-        put((&database, &making), &folded.model)?;
-        put((&database, &making), &folded.views)?;
+        put(&database, &making, &folded.model)?;
+        put(&database, &making, &folded.views)?;
         drop(database);
         self.database = None;
         self.discard();
@@ -261,7 +261,7 @@ fn is_locked(error: &sled::Error) -> bool {
 }
 
 /// Writes a checkpoint into an empty database, behind its parts.
-fn put<P: Projection>((database, path): (&sled::Db, &Path), state: &P) -> Result<(), CheckpointsError> {
+fn put<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(), CheckpointsError> {
     Parts::of::<P>(path).put(&state.parts())?;
     let tree = database.open_tree(tree_of(P::NAME, P::VERSION))?;
     let mut batch = sled::Batch::default();

@@ -136,7 +136,7 @@ impl Node {
             self.views.write().unwrap_or_else(PoisonError::into_inner).evolve(index, envelope);
         }
         for recorded in &envelope.events {
-            self.tracker.note_event(&recorded.event, (index, self.identity.host));
+            self.tracker.note_event(&recorded.event, index, self.identity.host);
             log_fact(&recorded.event);
         }
         firewall::changes_of(envelope, &self.model, self.identity.host)

@@ -200,7 +200,7 @@ impl ChapterTracker {
     }
 
     /// Events of the log's own bookkeeping were folded.
-    pub(super) fn note_event(&mut self, event: &Event, (index, own): (LogIndex, HostId)) {
+    pub(super) fn note_event(&mut self, event: &Event, index: LogIndex, own: HostId) {
         match event {
             Event::Chapter(ChapterEvent::Cut(_)) => self.open_bytes = 0,
             Event::Chapter(ChapterEvent::Erased(_)) => self.retention_cut = index,
@@ -304,7 +304,7 @@ impl Node {
     /// their seals.
     pub(super) fn fetch(
         &mut self,
-        (from, at): (HostId, LogPosition),
+        from: HostId, at: LogPosition,
         manifest: &[u8],
         now: Now,
         outputs: &mut Vec<Output>,

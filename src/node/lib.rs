@@ -356,7 +356,7 @@ impl Node {
             Input::Twin { by, sign } => self.halt(HaltReason::Twin { by, sign }, outputs),
             Input::Removed { by } => self.membership.removed_by(by),
             Input::IncarnationMismatch { by } => self.halt(HaltReason::IncarnationMismatch { by }, outputs),
-            Input::Submit { ticket, id, by, body } => self.outbox.submit(ticket, id, (by, body), now),
+            Input::Submit { ticket, id, by, body } => self.outbox.submit(ticket, id, by, body, now),
             Input::Observe(observation) if self.is_too_new(&observation.fact) => {}
             Input::Observe(observation) => {
                 self.outbox.observe(observation, &mut self.randomness, outputs);
@@ -390,7 +390,7 @@ impl Node {
         self.ping(now, outputs);
         self.lapses.follow(self.model.compute(), now.monotonic);
         self.stalls
-            .follow(self.peers.progress((self.applied, self.core.status().commit), now), now.monotonic);
+            .follow(self.peers.progress(self.applied, self.core.status().commit, now), now.monotonic);
         self.issue_own_commands(now, outputs);
         self.reconcile_members(now, outputs);
         self.log_removal();
@@ -431,7 +431,7 @@ impl Node {
                 self.peers.answered(from, echo_sent_at, received_at, now);
             }
             PeerMessage::Forward { ticket, payload } => {
-                self.take_forwarded((from, Ticket::new(ticket)), &payload, now, outputs);
+                self.take_forwarded(from, Ticket::new(ticket), &payload, now, outputs);
             }
             PeerMessage::Forwarded { ticket, outcome } => {
                 self.take_outcome(Ticket::new(ticket), wire::decode_outcome(&outcome), outputs);
@@ -484,7 +484,7 @@ impl Node {
                 Effect::ReadReady { ticket, index } => self.read_confirmed(ticket, index, outputs),
                 Effect::ReadDropped { ticket } => self.read_dropped(ticket),
                 Effect::MembersChanged { .. } => self.report_members(outputs),
-                Effect::Fetch { from, at, manifest } => self.fetch((from, at), &manifest, now, outputs),
+                Effect::Fetch { from, at, manifest } => self.fetch(from, at, &manifest, now, outputs),
                 Effect::SnapshotInstalled { at, .. } => {
                     self.begin_after(at);
                     self.take_fetched(at.index, now, outputs);

@@ -171,7 +171,7 @@ impl Observations {
     pub(super) fn spooled(
         &mut self,
         told: Spooled,
-        (now, randomness): (Now, &mut Randomness),
+        now: Now, randomness: &mut Randomness,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         match told {
@@ -181,12 +181,12 @@ impl Observations {
             }
             Spooled::Read { items, is_end } => {
                 for item in items {
-                    self.take_back(item, (now.wall, randomness.command_id()), fresh_ticket);
+                    self.take_back(item, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 if is_end {
                     // `durable` was in the spool before it was read, so the next number cannot be there.
                     let next = after(self.durable);
-                    self.fill_gap_before(next, (now.wall, randomness.command_id()), fresh_ticket);
+                    self.fill_gap_before(next, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 // What was numbered since is behind what was read.
                 let is_all = is_end && self.unconfirmed == 0;
@@ -198,26 +198,26 @@ impl Observations {
     fn take_back(
         &mut self,
         item: SpoolItem,
-        (at, id): (Timestamp, CommandId),
+        at: Timestamp, id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         match item {
             SpoolItem::Record(record) if record.sequence <= self.last => {}
             SpoolItem::Record(record) => match wire::decode_command(&record.bytes) {
                 Ok(command) => {
-                    self.fill_gap_before(record.sequence, (at, id), fresh_ticket);
+                    self.fill_gap_before(record.sequence, at, id, fresh_ticket);
                     self.push(command, fresh_ticket());
                 }
                 Err(error) => {
                     tracing::error!(%error, sequence = %record.sequence, "an observation in the spool is not one");
-                    self.push_loss((record.sequence, record.sequence, 1), (at, id), fresh_ticket);
+                    self.push_loss(record.sequence, record.sequence, 1, at, id, fresh_ticket);
                 }
             },
             SpoolItem::Dropped(gap) if gap.to <= self.last => {}
             SpoolItem::Dropped(gap) => {
                 let from = gap.from.max(after(self.last));
                 let count = gap.count.unwrap_or(0);
-                self.push_loss((from, gap.to, count), (at, id), fresh_ticket);
+                self.push_loss(from, gap.to, count, at, id, fresh_ticket);
             }
         }
     }
@@ -227,7 +227,7 @@ impl Observations {
     fn fill_gap_before(
         &mut self,
         next: OriginSequence,
-        (at, id): (Timestamp, CommandId),
+        at: Timestamp, id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         if after(self.last) < next && !Self::is_first_of_a_start(next) {
@@ -237,14 +237,14 @@ impl Observations {
             let start = OriginSequence::new((next.get() >> SEQUENCE_BITS << SEQUENCE_BITS) + 1);
             let from = after(self.last).max(start);
             let count = to.get().saturating_add(1).saturating_sub(from.get());
-            self.push_loss((from, to, count), (at, id), fresh_ticket);
+            self.push_loss(from, to, count, at, id, fresh_ticket);
         }
     }
 
     fn push_loss(
         &mut self,
-        (from, to, count): (OriginSequence, OriginSequence, u64),
-        (observed_at, id): (Timestamp, CommandId),
+        from: OriginSequence, to: OriginSequence, count: u64,
+        observed_at: Timestamp, id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         // No start uses the number zero. Reported under it, the loss would belong to the start

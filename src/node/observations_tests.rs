@@ -70,7 +70,7 @@ impl World {
 
     fn tell(&mut self, told: Spooled) {
         let tickets = &mut self.tickets;
-        self.observations.spooled(told, (now(), &mut self.randomness), &mut || {
+        self.observations.spooled(told, now(), &mut self.randomness, &mut || {
             *tickets += 1;
             Ticket::new(*tickets)
         });

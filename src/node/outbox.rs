@@ -122,7 +122,7 @@ impl Outbox {
         &mut self,
         caller: Ticket,
         id: CommandId,
-        (by, body): (Caller, CommandBody),
+        by: Caller, body: CommandBody,
         now: Now,
     ) {
         if MAX_PEOPLE <= self.people.len() {
@@ -157,7 +157,7 @@ impl Outbox {
     /// An answer of the spool.
     pub(super) fn spooled(&mut self, told: Spooled, now: Now, randomness: &mut Randomness) {
         let next = &mut self.next_ticket;
-        self.observations.spooled(told, (now, randomness), &mut || {
+        self.observations.spooled(told, now, randomness, &mut || {
             *next += 1;
             Ticket::new(*next)
         });

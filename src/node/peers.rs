@@ -196,7 +196,7 @@ impl Peers {
     /// The progress of the hosts that are heard, this one included.
     pub(super) fn progress(
         &self,
-        (applied, commit): (LogIndex, LogIndex),
+        applied: LogIndex, commit: LogIndex,
         now: Now,
     ) -> impl Iterator<Item = (HostId, Progress)> {
         let heard = self.peers.iter().filter(move |(host, _)| self.silence_of(**host, now).is_none());

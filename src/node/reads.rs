@@ -164,7 +164,7 @@ impl Node {
     /// answer in time asks again.
     pub(super) fn ask_to_refuse(
         &mut self,
-        (requester, outcome): (Requester, Outcome),
+        requester: Requester, outcome: Outcome,
         rests_on: LogIndex,
         now: Now,
         outputs: &mut Vec<Output>,

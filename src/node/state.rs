@@ -145,7 +145,7 @@ pub(crate) fn load<F: DiskFile>(
     }
     let (mut folded, attacks) = Folded::from_frames(&reader.hashed()?)?;
     if !reader.header.name.is_past {
-        folded.read_attacks((attacks, held), || reader.frame())?;
+        folded.read_attacks(attacks, held, || reader.frame())?;
     }
     Ok((reader.finish()?, folded))
 }
@@ -201,13 +201,13 @@ pub fn write<D: Disk>(
     last: LogIndex,
 ) -> anyhow::Result<Header> {
     let erased = folded.views.history.erased().map(|erasure| erasure.last()).unwrap_or_default();
-    write_as(history, folded, (name, last, erased))
+    write_as(history, folded, name, last, erased)
 }
 
 fn write_as<D: Disk>(
     history: &History<D>,
     folded: &Folded,
-    (name, last, erased): (Name, LogIndex, LogIndex),
+    name: Name, last: LogIndex, erased: LogIndex,
 ) -> anyhow::Result<Header> {
     let ((disk, data), frames) = (history.place(), folded.hashed_frames()?);
     let (level, at, hash) = (folded.model.level(), folded.model.last_accepted_at(), state::hash(&frames));

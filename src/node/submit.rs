@@ -83,7 +83,7 @@ impl Node {
     /// A peer's command arrives at this host, which it takes for the leader.
     pub(super) fn take_forwarded(
         &mut self,
-        (host, ticket): (HostId, Ticket),
+        host: HostId, ticket: Ticket,
         command: &[u8],
         now: Now,
         outputs: &mut Vec<Output>,
@@ -145,10 +145,10 @@ impl Node {
                 }
                 self.answer_once_committed(rests_on, requester, outputs);
             }
-            Ok(Decision::Events(events)) => self.append(command, events, (requester, now), outputs),
+            Ok(Decision::Events(events)) => self.append(command, events, requester, now, outputs),
             Ok(Decision::AlreadyApplied { index }) => self.answer_once_committed(index, requester, outputs),
             Err(Outcome::Busy) => self.answer(requester, Outcome::Busy, outputs),
-            Err(refused) => self.ask_to_refuse((requester, refused), rests_on, now, outputs),
+            Err(refused) => self.ask_to_refuse(requester, refused, rests_on, now, outputs),
         }
     }
 
@@ -198,7 +198,7 @@ impl Node {
         &mut self,
         command: &Command,
         events: Vec<Event>,
-        (requester, now): (Requester, Now),
+        requester: Requester, now: Now,
         outputs: &mut Vec<Output>,
     ) {
         let ticket = self.fresh_ticket();
@@ -212,7 +212,7 @@ impl Node {
         };
         let Some(speculation) = &mut self.speculation else { return };
         let randomness = &mut self.randomness;
-        let envelope = command.envelope(events, (&speculation.model, now.wall), &mut || randomness.salt());
+        let envelope = command.envelope(events, &speculation.model, now.wall, &mut || randomness.salt());
         match envelope.encode() {
             Ok(bytes) => {
                 let expected = speculation.next;

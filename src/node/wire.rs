@@ -151,7 +151,7 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             fill_event(message, &Event::Settings(SettingsEvent::Changed(changed)));
         }
         CommandBody::IssueJoinToken { token, verifier, role, seconds } => {
-            let issue = membership::issue_token_message((*token, verifier), *role, *seconds, by);
+            let issue = membership::issue_token_message(*token, verifier, *role, *seconds, by);
             message.set_issue_token(issue);
         }
         CommandBody::RevokeJoinToken { token } => {

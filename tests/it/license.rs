@@ -26,18 +26,18 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     fixture.update(&[], 3, "the cluster has no licence and needs none");
     fixture.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
 
-    let first = fixture.issue("ours", KEY, ("3", "2200-01-01"));
+    let first = fixture.issue("ours", KEY, "3", "2200-01-01");
     let said = fixture.update(&["d14d7d0e"], 0, "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC");
     assert!(said.starts_with("* Applying license on host1 ...\n* Reloading license on host"), "{said}");
-    let renewed = fixture.issue("ours", KEY, ("4", "2201-01-01"));
+    let renewed = fixture.issue("ours", KEY, "4", "2201-01-01");
     fixture.update(&[], 0, "host limit 4, expires 2201-01-01");
     fixture.update(&[], 0, "licence D14D7D0E is up to date");
 
     fixture.publish(&renewed.replace(":4,", ":40,"));
     fixture.update(&[], 3, "the licence's signature is invalid");
-    fixture.issue("theirs", KEY, ("40", "2201-01-01"));
+    fixture.issue("theirs", KEY, "40", "2201-01-01");
     fixture.update(&[], 3, "not by the cluster's authority");
-    fixture.issue("ours", KEY, ("4", "2020-01-01"));
+    fixture.issue("ours", KEY, "4", "2020-01-01");
     fixture.update(&[], 3, "the licence expired at 2020-01-01 23:59:59 UTC");
     fixture.publish(&first);
     fixture.update(&[], 3, "the licence is older than the one in force");
@@ -51,7 +51,7 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     fixture.update(&["--force", "--file", saved.to_str().unwrap()], 0, "host limit 3");
 
     fs::remove_file(fixture.served().join(SILENT)).unwrap();
-    fixture.issue("ours", OTHER, ("1", "2200-01-01"));
+    fixture.issue("ours", OTHER, "1", "2200-01-01");
     fixture.update(&[OTHER], 0, "warning: the cluster has 2 hosts and the host limit is 1");
     let (code, said) = fixture.join();
     assert!(code == 3 && said.contains("host limit of 1 is reached"), "{code}: {said}");
@@ -101,7 +101,7 @@ impl LicenseFixture {
     }
 
     /// Issues a licence into the server's folder, and returns its text.
-    fn issue(&self, authority: &str, key: &str, (hosts, expires): (&str, &str)) -> String {
+    fn issue(&self, authority: &str, key: &str, hosts: &str, expires: &str) -> String {
         let mut issue = Command::new(binary());
         issue.args(["license", "issue", "--customer", "Žitná Telecom", "--authority", authority]);
         issue.args(["--key", key, "--hosts", hosts, "--expires", expires]);

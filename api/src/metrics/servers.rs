@@ -117,7 +117,7 @@ pub(super) fn exposition(app: &App) -> String {
         let [name, customer] = [&server.profile.name, &server.profile.customer].map(|label| escaped(label));
         let copy = shown.recovery_status(server).filter(|copy| copy.age_seconds.is_some());
         let month = views.compute.usage().month_at(now);
-        let down = views.compute.downtime(month, (&server.profile.customer, server.id), now);
+        let down = views.compute.downtime(month, &server.profile.customer, server.id, now);
         let all = views.compute.usage().part_in(month, server.created_at, now);
         ServerMetrics {
             month: (down, all.saturating_sub(down.unplanned + down.planned + down.stopped + down.unknown)),

@@ -168,7 +168,7 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let question = as_of.to_string();
     let counts = context.search_for(COUNTED_FOR, |app| &app.searches.countries, question, count).await?;
     let (now, rows) = (context.now(), (counts.to_vec(), page));
-    context.json(&context.view(|views| call.pages.page((views, now), rows, |country| country.country.clone())))
+    context.json(&context.view(|views| call.pages.page(views, now, rows, |country| country.country.clone())))
 }
 
 /// Counts each blocked address and network once.

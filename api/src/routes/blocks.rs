@@ -83,7 +83,7 @@ fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
 /// The virtual server that a block of this address would cut off.
 fn server_at(app: &App, source: IpAddr) -> Option<OwnServer> {
     let now = app.ports.reads.now();
-    lock_out::dropped_server(&app.ports.reads.views(), (AddressList::Deny, &[source.into()]), now)
+    lock_out::dropped_server(&app.ports.reads.views(), AddressList::Deny, &[source.into()], now)
 }
 
 /// Reads one block. `place` is the prefix of its field names. `own` and a virtual server are

@@ -87,11 +87,11 @@ fn requested_page(call: &Call) -> Result<Page, ApiError> {
 }
 
 fn paginate<T, K: std::hash::Hash>(
-    (pages, shown): (&crate::pages::Pages, ComputeView<'_>),
+    pages: &crate::pages::Pages, shown: ComputeView<'_>,
     rows: (Vec<T>, Page),
     key: impl Fn(&T) -> K,
 ) -> List<T> {
-    pages.page((shown.views, shown.now), rows, key)
+    pages.page(shown.views, shown.now, rows, key)
 }
 
 /// Finds a virtual server by id or name, within the partitions that the caller may access.

@@ -100,7 +100,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
             sort(&mut rows, order);
         }
-        let list = call.pages.page((shown.views, shown.now), (rows, page), |row| row.name.clone());
+        let list = call.pages.page(shown.views, shown.now, (rows, page), |row| row.name.clone());
         CustomerList {
             items: list.items,
             total: list.total,

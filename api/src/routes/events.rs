@@ -239,7 +239,7 @@ impl EventStream {
                     let around = BlockContext { threshold, view: &view };
                     for (index, envelope) in entries {
                         let whole = self.whole(&rights, index, &envelope);
-                        self.send_entry((index, &envelope, whole), (around, &endpoints), &then).await?;
+                        self.send_entry(index, &envelope, whole, (around, &endpoints), &then).await?;
                     }
                     if upto <= after {
                         return Ok(after);
@@ -260,7 +260,7 @@ impl EventStream {
 
     async fn send_entry(
         &self,
-        (index, envelope, whole): (LogIndex, &Envelope, Option<sse::Event>),
+        index: LogIndex, envelope: &Envelope, whole: Option<sse::Event>,
         around: (BlockContext<'_>, &Endpoints),
         then: &AttackContext,
     ) -> Result<(), Ended> {
@@ -291,7 +291,7 @@ impl EventStream {
         let entry = Viewer { rights, views: &self.app.ports.reads.views() }.entry(
             index,
             envelope,
-            (&self.filter, false),
+            &self.filter, false,
         )?;
         Some(message(Topic::Entry.name(), &entry).id(index.to_string()))
     }

@@ -54,7 +54,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         });
         let customers = ruled.collect();
         let around = BlockContext { threshold: settings.block_threshold, view: &cluster };
-        let found = views.explain_with((address, port), here, now);
+        let found = views.explain_with(address, port, here, now);
         let explained = (&found, spared, FeedListings::By(named));
         Explanation { customers, behind: context.behind(), ..explanation(explained, views, around) }
     });

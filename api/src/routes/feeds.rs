@@ -47,7 +47,7 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
     let mut url = text("url", &url)?;
     let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
     if let Some(held) = &held {
-        if !sealed_urls::is_same(&call.app, Some(&feed), &url, (&held.url, held.sealed_url.as_ref())).await {
+        if !sealed_urls::is_same(&call.app, Some(&feed), &url, &held.url, held.sealed_url.as_ref()).await {
             let advice = format!(
                 "the feed '{}' has another URL; choose another name, or remove that feed first",
                 feed.visible()

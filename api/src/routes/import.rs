@@ -148,7 +148,7 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
     let (list, mut compared) = (file.list, ImportPlan { answer: file.answer.clone(), blocks_caller: false });
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
-        count(&mut compared, batch, (&*app.ports.reads.views(), list), (remote, now));
+        count(&mut compared, batch, &*app.ports.reads.views(), list, remote, now);
         tokio::task::yield_now().await;
     }
     let now = app.ports.reads.now();
@@ -168,12 +168,12 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
 fn count(
     ImportPlan { answer, blocks_caller }: &mut ImportPlan,
     batch: &[(usize, FileEntry)],
-    (views, list): (&ReadModels, AddressList),
-    (remote, now): (IpAddr, Timestamp),
+    views: &ReadModels, list: AddressList,
+    remote: IpAddr, now: Timestamp,
 ) {
     let mut networks = Vec::new();
     for (line, entry) in batch {
-        let (count, item) = match effect(entry, (views, list), now) {
+        let (count, item) = match effect(entry, views, list, now) {
             Effect::New(item) => (&mut answer.new, item),
             Effect::Changed(item) => (&mut answer.changed, item),
             Effect::Unchanged => {
@@ -189,9 +189,9 @@ fn count(
         networks.push(item.network);
     }
     if list == AddressList::Deny {
-        *blocks_caller |= views.would_drop(remote, (list, &networks), now);
+        *blocks_caller |= views.would_drop(remote, list, &networks, now);
         answer.server =
-            answer.server.take().or_else(|| lock_out::dropped_server(views, (list, &networks), now));
+            answer.server.take().or_else(|| lock_out::dropped_server(views, list, &networks, now));
         answer.would_lock_out = *blocks_caller || answer.server.is_some();
     }
 }
@@ -200,7 +200,7 @@ fn count(
 fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> Vec<ListItem> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let effects = batch.iter().map(|(_, entry)| effect(entry, (&*views, list), now));
+    let effects = batch.iter().map(|(_, entry)| effect(entry, &*views, list, now));
     let items = effects.filter_map(|effect| match effect {
         Effect::New(item) | Effect::Changed(item) => Some(item),
         Effect::Unchanged | Effect::LeftOut(..) => None,
@@ -208,7 +208,7 @@ fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> 
     items.collect()
 }
 
-fn effect(entry: &FileEntry, (views, list): (&ReadModels, AddressList), now: Timestamp) -> Effect {
+fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timestamp) -> Effect {
     let network = entry.network;
     let held = views.denylist.place(list, network, now);
     let held_until = held.and_then(|held| held.until);

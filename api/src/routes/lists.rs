@@ -202,7 +202,7 @@ fn check_denial(call: &Call, networks: &[IpNet]) -> Result<(), ApiError> {
 fn check_lock_out(app: &App, remote: IpAddr, list: AddressList, networks: &[IpNet]) -> Result<(), ApiError> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let is_locked_out = views.would_drop(remote, (list, networks), now);
+    let is_locked_out = views.would_drop(remote, list, networks, now);
     let cause = networks.iter().find(|network| is_locked_out && network.contains(&remote));
     let change = match list {
         AddressList::Allow => "removing",
@@ -210,7 +210,7 @@ fn check_lock_out(app: &App, remote: IpAddr, list: AddressList, networks: &[IpNe
     };
     let harm = |network| format!("{change} {network} would block {remote}, from which you are connected");
     let own = cause.map(|network| (remote, harm(network)));
-    lock_out::check(own, lock_out::dropped_server(&views, (list, networks), now), "do it")
+    lock_out::check(own, lock_out::dropped_server(&views, list, networks, now), "do it")
 }
 
 /// The list in the path.

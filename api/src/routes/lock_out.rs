@@ -16,12 +16,12 @@ use crate::error::{ApiError, Code};
 /// A virtual server that would be dropped with these networks denied, or no longer allowed.
 pub(super) fn dropped_server(
     views: &ReadModels,
-    (list, networks): (AddressList, &[IpNet]),
+    list: AddressList, networks: &[IpNet],
     now: Timestamp,
 ) -> Option<OwnServer> {
     let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
     let mut held = networks.iter().flat_map(|network| servers.range(network.network()..=network.broadcast()));
-    let (address, server) = held.find(|(address, _)| views.would_drop(**address, (list, networks), now))?;
+    let (address, server) = held.find(|(address, _)| views.would_drop(**address, list, networks, now))?;
     Some(own_server(*address, server))
 }
 

@@ -49,7 +49,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let viewer = Viewer { rights: call.rights()?, views: &views };
         entries
             .into_iter()
-            .filter_map(|(index, envelope)| viewer.entry(index, envelope, (&filter, only_matching)))
+            .filter_map(|(index, envelope)| viewer.entry(index, envelope, &filter, only_matching))
             .collect()
     };
     let entries = EntryList { items, next: next.map(LogIndex::get), as_of: as_of.get(), now };

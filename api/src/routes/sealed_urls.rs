@@ -13,7 +13,7 @@ pub(super) async fn is_same(
     app: &App,
     feed: Option<&Text>,
     typed: &Text,
-    (held, sealed): (&Text, Option<&Sealed>),
+    held: &Text, sealed: Option<&Sealed>,
 ) -> bool {
     if typed == held || *typed == shortened(held) {
         return true;

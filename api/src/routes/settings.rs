@@ -54,7 +54,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     check_version(&put, expected)?;
     let wanted = RequestedSettings::try_from(put)?;
     let (app, write) = (Arc::clone(&call.app), call.write()?);
-    submit(&app, &write, expected, |current| changes(&app, (remote, confirm), wanted, current)).await
+    submit(&app, &write, expected, |current| changes(&app, remote, confirm, wanted, current)).await
 }
 
 /// Changes the settings that the body names. It overwrites no others, so `If-Match` is optional:
@@ -72,20 +72,20 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     submit(&app, &write, expected, |current| {
         let put = patched(&firewall_settings(current, is_chosen, app.ports.reads.now()), patch)?;
         check_version(&put, expected)?;
-        changes(&app, (remote, confirm), RequestedSettings::try_from(put)?, current)
+        changes(&app, remote, confirm, RequestedSettings::try_from(put)?, current)
     })
     .await
 }
 
 fn changes(
     app: &App,
-    (remote, confirm): (IpAddr, bool),
+    remote: IpAddr, confirm: bool,
     wanted: RequestedSettings,
     current: &Settings,
 ) -> Result<Vec<SettingChange>, ApiError> {
     let mut changes = wanted.changes(current);
     check_countries_exist(&changes, current)?;
-    let needs_trial = geo_of(&changes).map(|geo| locks_out(app, (remote, confirm), geo)).transpose();
+    let needs_trial = geo_of(&changes).map(|geo| locks_out(app, remote, confirm, geo)).transpose();
     let now = app.ports.reads.now();
     let harm =
         sip_ports_of(&changes).and_then(|ports| harm::of_sip_ports(&app.ports.reads.views(), ports, now));
@@ -147,7 +147,7 @@ pub(super) fn check_countries_exist(changes: &[SettingChange], current: &Setting
 /// Whether these countries would lock out the caller, others who are signed in, or phones and
 /// carriers: an error, unless the caller has confirmed it. Also an error if this host knows no
 /// countries.
-fn locks_out(app: &App, (remote, confirm): (IpAddr, bool), geo: &GeoProtection) -> Result<bool, ApiError> {
+fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> Result<bool, ApiError> {
     if !geo.is_on {
         return Ok(false);
     }
@@ -226,7 +226,7 @@ async fn seal_webhook(
     changes: &mut Vec<SettingChange>,
 ) -> Result<Option<CommandBody>, ApiError> {
     let Some(url) = changes.iter_mut().find_map(webhook_of) else { return Ok(None) };
-    if !sealed_urls::is_same(app, None, url, (&current.webhook, current.sealed_webhook.as_ref())).await {
+    if !sealed_urls::is_same(app, None, url, &current.webhook, current.sealed_webhook.as_ref()).await {
         return sealed_urls::seal(app, None, url).await;
     }
     changes.retain(|change| !matches!(change, SettingChange::Webhook(_)));

@@ -111,7 +111,7 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
         let mut entry = entry.clone();
         entry.events.truncate(1);
         entry.events[0].event = event.clone();
-        Viewer { rights: &rights, views: &views }.entry(views.applied(), entry, (&Default::default(), false))
+        Viewer { rights: &rights, views: &views }.entry(views.applied(), entry, &Default::default(), false)
     };
     let mut own = 0;
     for kind in Kind::ALL {

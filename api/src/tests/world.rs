@@ -148,7 +148,7 @@ impl World {
             Decision::AlreadyApplied { index } => return Ok(index),
             Decision::Events(events) => events,
         };
-        let envelope = command.envelope(events, (&state.model, state.now), &mut || Salt::new([7; 16]));
+        let envelope = command.envelope(events, &state.model, state.now, &mut || Salt::new([7; 16]));
         let index = self.applied.borrow().next();
         state.model.evolve(index, &envelope);
         self.views.write().unwrap().evolve(index, &envelope);
@@ -497,11 +497,11 @@ impl Reads for World {
         let enforced = self.state().enforced;
         let (lacks, _) = self.state().lacks;
         let staleness = self.state().staleness;
-        let leader = host((1, "pbx-a"), Role::Leader, FirewallMode::Enforcing, (applied, enforced[0]));
+        let leader = host(1, "pbx-a", Role::Leader, FirewallMode::Enforcing, applied, enforced[0]);
         let commit = Some(LogIndex::new(applied.get() + lacks));
         let views = self.views();
         let exclusion = |id| views.hosts.get(HostId::new(id)).and_then(|row| row.exclusion.clone());
-        let other = host((2, "pbx-b"), Role::Follower, FirewallMode::WatchOnly, (applied, enforced[1]));
+        let other = host(2, "pbx-b", Role::Follower, FirewallMode::WatchOnly, applied, enforced[1]);
         ClusterView {
             is_from_log: false,
             cluster: ClusterId::new([0xab; 16]),
@@ -657,10 +657,10 @@ impl Reads for World {
 }
 
 fn host(
-    (id, name): (u64, &str),
+    id: u64, name: &str,
     role: Role,
     mode: FirewallMode,
-    (applied, enforced): (LogIndex, LogIndex),
+    applied: LogIndex, enforced: LogIndex,
 ) -> HostView {
     HostView {
         id: HostId::new(id),

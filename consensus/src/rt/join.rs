@@ -334,7 +334,7 @@ pub async fn join_from(
 /// Asks the host at `address` to renew this member's certificate.
 pub async fn renew(
     tls: &PeerTls,
-    (cluster, host): (ClusterId, HostId),
+    cluster: ClusterId, host: HostId,
     address: SocketAddr,
     key: &HostKey,
 ) -> Result<Certified, JoinError> {

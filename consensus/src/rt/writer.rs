@@ -77,7 +77,7 @@ impl Writer {
         let (requests, waiting) = sync_channel(MAX_REQUESTS);
         let durable = Arc::new(Durable::default());
         let spares = Spares::start(wal.spare_maker())?;
-        let writing = Writing::new(wal, (waiting, spares), Arc::clone(&durable), output, wake);
+        let writing = Writing::new(wal, waiting, spares, Arc::clone(&durable), output, wake);
         let thread = std::thread::Builder::new()
             .name("wal-writer".to_owned())
             .spawn(move || writing.run_or_abort())?;
@@ -162,7 +162,7 @@ where
 {
     fn new(
         wal: Wal<D>,
-        (requests, spares): (Receiver<PersistRequest>, Spares),
+        requests: Receiver<PersistRequest>, spares: Spares,
         durable: Arc<Durable>,
         output: O,
         wake: W,

@@ -30,7 +30,7 @@ pub fn damage<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Option<Chap
     };
     let mut found: Option<ChapterDamage> = None;
     for part in Part::ALL {
-        match open_part(disk, &directory, seal, (part, &sidecar)) {
+        match open_part(disk, &directory, seal, part, &sidecar) {
             Ok(_) => {}
             Err(why) if why.is_damage() => {
                 found.get_or_insert_with(|| ChapterDamage { why, parts: Vec::new() }).parts.push(part);

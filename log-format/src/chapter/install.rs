@@ -86,7 +86,7 @@ pub fn install<D: Disk>(
             Some((file, place)) => {
                 sidecar.set(part, sum(&file)?);
                 staged.extend((place == FileSource::Staged).then_some(part));
-                *slot = Some(FrameReader::new(file, seal.chapter, (part, summary))?);
+                *slot = Some(FrameReader::new(file, seal.chapter, part, summary)?);
             }
             None if part.is_erasable() => sidecar.erase(part),
             None => return Err(ChapterError::Missing { chapter: seal.chapter, file: part.file_name() }),

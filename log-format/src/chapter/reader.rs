@@ -31,7 +31,7 @@ impl<D: Disk> ChapterReader<D> {
         let directory = directory_of(data, seal.chapter);
         let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
         let [entries, audit, control, attack] =
-            Part::ALL.map(|part| open_part::<D>(disk, &directory, seal, (part, &sidecar)));
+            Part::ALL.map(|part| open_part::<D>(disk, &directory, seal, part, &sidecar));
         Ok(Self { sidecar: Some(sidecar), ..Self::over(seal, [entries?, audit?, control?, attack?])? })
     }
 
@@ -39,7 +39,7 @@ impl<D: Disk> ChapterReader<D> {
     pub fn open_without_attacks(disk: &D, data: &Path, seal: &Seal) -> Result<Self, ChapterError> {
         let directory = directory_of(data, seal.chapter);
         let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
-        let open = |part| open_part::<D>(disk, &directory, seal, (part, &sidecar));
+        let open = |part| open_part::<D>(disk, &directory, seal, part, &sidecar);
         let [entries, audit, control, _] = Part::ALL;
         Self::over(seal, [open(entries)?, open(audit)?, open(control)?, None])
     }
@@ -133,12 +133,12 @@ pub(super) fn open_part<D: Disk>(
     disk: &D,
     directory: &Path,
     seal: &Seal,
-    (part, sidecar): (Part, &Sidecar),
+    part: Part, sidecar: &Sidecar,
 ) -> Result<Option<FrameReader<D::File>>, ChapterError> {
     if part.is_erasable() && sidecar.is_erased(part) {
         return Ok(None);
     }
-    let open = |path: &Path| open_file(disk, path, seal, (part, sidecar));
+    let open = |path: &Path| open_file(disk, path, seal, part, sidecar);
     let opened = open(&directory.join(part.file_name()));
     // A file without its expired events is noted before it gets its name.
     let is_renamed = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
@@ -153,7 +153,7 @@ fn open_file<D: Disk>(
     disk: &D,
     path: &Path,
     seal: &Seal,
-    (part, sidecar): (Part, &Sidecar),
+    part: Part, sidecar: &Sidecar,
 ) -> Result<FrameReader<D::File>, ChapterError> {
     let (chapter, name) = (seal.chapter, part.file_name());
     let file = match disk.open(path, Access::Read) {
@@ -170,5 +170,5 @@ fn open_file<D: Disk>(
         return Err(ChapterError::Damaged { chapter, file: name, what });
     }
     let summary = seal.parts.get(part.place()).copied().unwrap_or_default();
-    FrameReader::new(file, chapter, (part, summary))
+    FrameReader::new(file, chapter, part, summary)
 }

@@ -188,14 +188,14 @@ impl Split {
         if events.len() != usize::from(count) * EVENT_HEADER {
             return None;
         }
-        let part = |(ordinal, header)| event_part(header, (index, ordinal, accepted_at));
+        let part = |(ordinal, header)| event_part(header, index, ordinal, accepted_at);
         (0..count).zip(events.chunks(EVENT_HEADER)).map(part).collect()
     }
 }
 
 fn event_part(
     header: &[u8],
-    (index, ordinal, accepted_at): (LogIndex, u16, Timestamp),
+    index: LogIndex, ordinal: u16, accepted_at: Timestamp,
 ) -> Option<EventPart<'_>> {
     let class = Class::from_code(*header.get(4)?)?;
     Some(EventPart { index, ordinal, header, class, accepted_at })

@@ -200,7 +200,7 @@ impl<F: DiskFile> FrameReader<F> {
     pub(super) fn new(
         file: F,
         chapter: ChapterNumber,
-        (part, expected): (Part, PartSummary),
+        part: Part, expected: PartSummary,
     ) -> Result<Self, ChapterError> {
         let decoder = Source::unpack(file, 0).map_err(|error| damage(error, chapter, part))?;
         Ok(Self { decoder, chapter, part, raw: 0, expected, frames: 0, erased_until: 0 })

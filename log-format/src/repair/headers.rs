@@ -67,7 +67,7 @@ pub(super) fn file_header<D: Disk>(
     };
     let front = block.get(..longest()).unwrap_or(block);
     let claimed = FileHeader::claimed_length(front);
-    let known = walk.and_then(|walk| derived(walk, block, (first, file_bytes)));
+    let known = walk.and_then(|walk| derived(walk, block, first, file_bytes));
     let unchanged = FileHeader::read_front(front).ok();
     let changed =
         one_byte_changed(front, claimed.max(12)).filter_map(|bytes| FileHeader::read_front(&bytes).ok());
@@ -89,7 +89,7 @@ fn follows<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
 fn derived<F>(
     walk: &Walk<F>,
     block: &[u8],
-    (first, file_bytes): (Option<BatchHeader>, u64),
+    first: Option<BatchHeader>, file_bytes: u64,
 ) -> Option<FileHeader> {
     let (nonce, created_at) = FileHeader::unproven(block, &walk.conf_state)?;
     let first = first.filter(|first| first.number == walk.tail.next);

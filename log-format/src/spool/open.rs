@@ -46,7 +46,7 @@ impl<D: Disk> Spool<D> {
         let numbers = names::log_files(&*spool.disk, &spool.directory).map_err(disk_error)?;
         let mut unusable = Vec::new();
         for number in numbers {
-            spool.adopt(number, (&mut found, &mut unusable))?;
+            spool.adopt(number, &mut found, &mut unusable)?;
         }
         if spool.is_end_said().map_err(disk_error)? {
             unusable.iter().try_for_each(|path| spool.disk.remove(path)).map_err(disk_error)?;
@@ -61,7 +61,7 @@ impl<D: Disk> Spool<D> {
     fn adopt(
         &mut self,
         number: WalSequence,
-        (found, unusable): (&mut SpoolFound, &mut Vec<PathBuf>),
+        found: &mut SpoolFound, unusable: &mut Vec<PathBuf>,
     ) -> Result<(), SpoolError> {
         self.next_file = WalSequence::new(number.get().saturating_add(1));
         self.place = None;
@@ -89,13 +89,13 @@ impl<D: Disk> Spool<D> {
                 found: Box::new(header.identity),
             });
         }
-        self.read(Segment::new(file, header), (&path, found))
+        self.read(Segment::new(file, header), &path, found)
     }
 
     fn read(
         &mut self,
         mut segment: Segment<D::File>,
-        (path, found): (&Path, &mut SpoolFound),
+        path: &Path, found: &mut SpoolFound,
     ) -> Result<(), SpoolError> {
         let mut scan = SegmentScan::new(Arc::clone(&segment.file), &segment.header).map_err(disk_error)?;
         self.tail = TailKnowledge::Known;

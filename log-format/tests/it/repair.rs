@@ -79,7 +79,7 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
     let RepairInput::Records(need) = order.need else { panic!("{order:?}") };
     assert_eq!((need.entries, need.members, need.count), (None, Members::Possible, 1));
     let apply =
-        |members: &[ConfState]| repair::apply(&*log.disk, data(), &identity(), &order, (&[], members));
+        |members: &[ConfState]| repair::apply(&*log.disk, data(), &identity(), &order, &[], members);
     assert!(matches!(apply(&[]), Err(RepairError::NotReproduced { .. })));
     assert!(matches!(apply(&[members(8)]), Err(RepairError::NotReproduced { .. })));
     apply(&[members(8), members(9)]).expect("repair the log");
@@ -95,7 +95,7 @@ fn other_entries_are_refused_and_nothing_is_written() {
     let writes = log.disk.writes();
     let good = log.peer.entries(LogIndex::new(3), LogIndex::new(4), u64::MAX).expect("the peer's entries");
     let apply = |order: &RepairRequest, entries: &[LogEntry]| {
-        repair::apply(&*log.disk, data(), &identity(), order, (entries, &[]))
+        repair::apply(&*log.disk, data(), &identity(), order, entries, &[])
     };
     let mut other = good.clone();
     other[0].data[5] ^= 1;
@@ -303,7 +303,7 @@ impl Log {
             }),
             RepairInput::Nothing => Vec::new(),
         };
-        repair::apply(&*self.disk, data(), &identity(), order, (&entries, &[members(9)]))
+        repair::apply(&*self.disk, data(), &identity(), order, &entries, &[members(9)])
     }
 
     fn open(&self) -> Result<(Wal<MemoryDisk>, Recovered), RecoverError> {

@@ -224,7 +224,7 @@ impl Agent {
     }
 
     /// A frame has arrived on the network with this name. A notice has a valid signature.
-    pub fn hear(&mut self, (name, frame): (&str, &Frame), held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
+    pub fn hear(&mut self, name: &str, frame: &Frame, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
         let Some(probe) = self.probes.get_mut(name) else { return };
         let own = held.iter().filter(|rules| rules.network == name);
         match frame {
@@ -263,7 +263,7 @@ impl Agent {
                 let is_reached = probe.gateway.is_reached(now);
                 let is_here = |rules: &&LocalServer| {
                     named(rules).filter(|_| *host == self.host).is_some_and(|epoch| {
-                        self.source_side.is_here(rules, (*notice, epoch), (is_reached, now), acts)
+                        self.source_side.is_here(rules, *notice, epoch, is_reached, now, acts)
                     })
                 };
                 let here = Vec::from_iter(own.filter(is_here).map(|rules| (rules.server, rules.gate.epoch)));

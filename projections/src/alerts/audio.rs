@@ -12,19 +12,19 @@ pub(super) fn of_server(about: &AlertTarget, outcomes: &AudioOutcomes, findings:
         (AlertKind::AudioCarrier, &outcomes.carriers, "a carrier"),
         (AlertKind::AudioOffice, &outcomes.offices, "the network of an office"),
     ] {
-        find(about, (kind, outcome), (side, &remedy), findings);
+        find(about, kind, outcome, side, &remedy, findings);
     }
 }
 
 pub(super) fn of_uplink(about: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
     let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
-    find(about, (AlertKind::AudioUplink, outcome), ("its uplink", remedy), findings);
+    find(about, AlertKind::AudioUplink, outcome, "its uplink", remedy, findings);
 }
 
 fn find(
     about: &AlertTarget,
-    (kind, outcome): (AlertKind, &Outcome<u32>),
-    (side, remedy): (&str, &str),
+    kind: AlertKind, outcome: &Outcome<u32>,
+    side: &str, remedy: &str,
     findings: &mut Findings,
 ) {
     match outcome {

@@ -164,7 +164,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     for server in &facts.servers {
         let Some(server_record) = shown.compute.server(server.id) else { continue };
         let is_broken = |pool: &PoolLiveness| pool.pool == server_record.place.pool && pool.fault.is_some();
-        of_server(shown, (server_record, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
+        of_server(shown, server_record, server, facts.pools.iter().flatten().any(is_broken), &mut findings);
         findings.found.extend(address_conflict(server_record, &facts.foreign_machines));
     }
     for SystemFacts { about, phones } in &facts.systems {
@@ -282,7 +282,7 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
 
 fn of_server(
     shown: Hosting<'_>,
-    (server, facts): (&Server, &ServerFacts),
+    server: &Server, facts: &ServerFacts,
     has_pool_fault: bool,
     findings: &mut Findings,
 ) {
@@ -293,7 +293,7 @@ fn of_server(
         // another way.
         findings.undecided.extend(OUTAGES.map(|kind| about.id(kind)));
     }
-    let outage = outage(&about, (server, facts), check.as_ref());
+    let outage = outage(&about, server, facts, check.as_ref());
     // A server that has missed a check is about to have an alert that says more.
     let is_out = outage.is_some()
         || (check.is_some() && !facts.is_proven)
@@ -323,7 +323,7 @@ fn of_server(
     of_ports(&about, facts.gauges, findings);
     of_guest(shown, &about, facts, findings);
     audio::of_server(&about, &facts.audio, findings);
-    of_limits(shown, (server, &about), facts.gauges, findings);
+    of_limits(shown, server, &about, facts.gauges, findings);
     let (listing, advice) = (
         &format!("`palisade server phones {name}` lists the phones"),
         &format!("`palisade server logs {name}` shows its output"),
@@ -331,7 +331,7 @@ fn of_server(
     phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
 }
 
-fn outage(about: &AlertTarget, (server, facts): (&Server, &ServerFacts), check: Option<&HealthCheckSetting>) -> Option<Alert> {
+fn outage(about: &AlertTarget, server: &Server, facts: &ServerFacts, check: Option<&HealthCheckSetting>) -> Option<Alert> {
     let name = about.name();
     let (output, restart) = (
         format!("`palisade server logs {name}` shows its output"),
@@ -443,7 +443,7 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
     findings.found.push(about.alert(AlertKind::SnapshotUnclean, &format!("{name}: {text}"), &remedy));
 }
 
-fn of_limits(shown: Hosting<'_>, (server, about): (&Server, &AlertTarget), gauges: Gauges, findings: &mut Findings) {
+fn of_limits(shown: Hosting<'_>, server: &Server, about: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
     let (name, log) = (about.name(), &shown.views.mail.alerts);
     let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
         let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));

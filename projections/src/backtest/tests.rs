@@ -28,7 +28,7 @@ impl Log {
         let id = CommandId::new((u128::from(number) << 64).to_be_bytes());
         let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
         let Ok(Decision::Events(events)) = decide(&self.model, &command, now) else { panic!("refused") };
-        let envelope = command.envelope(events, (&self.model, now), &mut || Salt::new([7; 16]));
+        let envelope = command.envelope(events, &self.model, now, &mut || Salt::new([7; 16]));
         self.model.evolve(LogIndex::new(number), &envelope);
         self.views.evolve(LogIndex::new(number), &envelope);
         self.entries.push(envelope);

@@ -574,7 +574,7 @@ impl Command {
             }
             CommandBody::SealUrl(sealed) => Ok(sealed_urls::seal(model, UrlSealed { by, ..sealed })),
             CommandBody::EnrolHost { host, name, addresses, peer } => {
-                hosts::enrol(model, (host, name), addresses, peer, at)
+                hosts::enrol(model, host, name, addresses, peer, at)
             }
             CommandBody::JoinHost { token, name, addresses, peer, is_witness } => {
                 hosts::join(model, hosts::Joining { token, name, addresses, peer, is_witness }, now)
@@ -586,7 +586,7 @@ impl Command {
             CommandBody::RemoveHost { host } => hosts::remove(model, HostRemoved { host, by }),
             CommandBody::TransferLeadership { to } => hosts::transfer(model, to),
             CommandBody::IssueJoinToken { token, verifier, role, seconds } => {
-                join_tokens::issue(model, (token, verifier, role), seconds, by, now)
+                join_tokens::issue(model, token, verifier, role, seconds, by, now)
             }
             CommandBody::RevokeJoinToken { token } => {
                 join_tokens::revoke(model, JoinTokenRevoked { token, by })
@@ -598,7 +598,7 @@ impl Command {
                 authorities::retire(model, AuthorityRetired { key_hash, by })
             }
             CommandBody::SwitchHost(switched) => {
-                hosts::switch(model, (&self.origin, self.observed_at), switched)
+                hosts::switch(model, &self.origin, self.observed_at, switched)
             }
             CommandBody::SetHostMode(order) => hosts::set_mode(model, order),
             CommandBody::RecordTest(tested) => hosts::record_test(model, &self.origin, tested),
@@ -640,7 +640,7 @@ impl Command {
     pub fn envelope(
         &self,
         events: Vec<Event>,
-        (model, now): (&Model, Timestamp),
+        model: &Model, now: Timestamp,
         salt: &mut dyn FnMut() -> Salt,
     ) -> Envelope {
         let events = Recorded::all(events, (model.level(), self.observed_at), salt);

@@ -51,7 +51,7 @@ fn take(model: &mut Model, number: u8, body: CommandBody) -> Result<Vec<Event>, 
     let Decision::Events(events) = decide(model, &command, now)? else {
         panic!("{command:?} took effect before");
     };
-    let envelope = command.envelope(events.clone(), (model, now), &mut Salt::default);
+    let envelope = command.envelope(events.clone(), model, now, &mut Salt::default);
     model.evolve(model.applied().next(), &envelope);
     Ok(events)
 }
@@ -147,7 +147,7 @@ fn a_report_of_too_many_auth_failures_is_cut_and_expiry_goes_in_steps() {
     let expire = |model: &Model| decide(model, &command(9, CommandBody::ExpireBlocks), far);
     let Ok(Decision::Events(first)) = expire(&model) else { panic!("expiry is never refused") };
     assert_eq!(first.len(), MAX_RELEASES);
-    let envelope = command(8, CommandBody::ExpireBlocks).envelope(first, (&model, far), &mut Salt::default);
+    let envelope = command(8, CommandBody::ExpireBlocks).envelope(first, &model, far, &mut Salt::default);
     assert!(envelope.encode().is_ok());
     model.evolve(model.applied().next(), &envelope);
     let Ok(Decision::Events(rest)) = expire(&model) else { panic!("expiry is never refused") };
@@ -175,14 +175,14 @@ fn join_tokens_are_bounded_and_forgotten_an_hour_after_they_expire() {
     let start = Timestamp::from_seconds(1_000);
     for number in 0..MAX_JOIN_TOKENS {
         let Ok((command, Decision::Events(events))) = decided(&model, number, start) else { panic!() };
-        let envelope = command.envelope(events, (&model, start), &mut Salt::default);
+        let envelope = command.envelope(events, &model, start, &mut Salt::default);
         model.evolve(model.applied().next(), &envelope);
     }
     let full = Rejection::ListFull { list: "join tokens", limit: MAX_JOIN_TOKENS };
     assert_eq!(decided(&model, MAX_JOIN_TOKENS, start), Err(full));
     let later = start.after(std::time::Duration::from_secs(MAX_JOIN_TOKEN_SECONDS + 3_600 + 1));
     let Ok((command, Decision::Events(events))) = decided(&model, MAX_JOIN_TOKENS, later) else { panic!() };
-    let envelope = command.envelope(events, (&model, later), &mut Salt::default);
+    let envelope = command.envelope(events, &model, later, &mut Salt::default);
     model.evolve(model.applied().next(), &envelope);
     assert_eq!(model.join_tokens().count(), 1);
 }

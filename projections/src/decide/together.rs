@@ -26,7 +26,7 @@ pub(super) fn decide(
         let id = CommandId::new(block_id(whole.id, place).get());
         let part = Command { id, body, ..whole.clone() };
         let events = decide_part(&draft, &part, now).map_err(|why| why.within(member))?;
-        let entry = whole.envelope(events.clone(), (model, now.log), &mut Salt::default);
+        let entry = whole.envelope(events.clone(), model, now.log, &mut Salt::default);
         draft.evolve(model.applied().next(), &entry);
         all_events.extend(events);
     }

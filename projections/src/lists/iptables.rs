@@ -26,7 +26,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
         } else if words.ends_with(&["source", "destination"]) {
             target = words.iter().position(|word| *word == "target");
         } else if let Some(listed) = target.and_then(|target| words.get(target..)) {
-            listed_rule(line, (chain, listed), sink);
+            listed_rule(line, chain, listed, sink);
         } else if value(&words, &SOURCE).or(value(&words, &DESTINATION)).is_some() {
             rule(line, &words, sink);
         } else {
@@ -58,7 +58,7 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
 }
 
 /// A row of a listing, from its target on.
-fn listed_rule(line: &str, (chain, words): (&str, &[&str]), sink: &mut Sink<'_>) {
+fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
     // Without `-n` a source may be a name, and the address behind it is still the destination.
     let is_name =
         |word: &str| word.rsplit_once('.').is_some_and(|(_, last)| last.starts_with(char::is_alphabetic));

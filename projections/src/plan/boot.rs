@@ -64,7 +64,7 @@ impl Boot {
     pub(super) fn holds(
         &mut self,
         planned: &PlannedAction,
-        (at, is_confirmed): (HostContext<'_>, bool),
+        at: HostContext<'_>, is_confirmed: bool,
         effects: &mut Vec<Effect>,
     ) -> bool {
         #[cfg(bug = "boot_starts_at_once")]

@@ -83,7 +83,7 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
     );
     let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
     let Ok(Decision::Events(events)) = decide(model, &command, now) else { return false };
-    let envelope = command.envelope(events, (model, now), &mut Default::default);
+    let envelope = command.envelope(events, model, now, &mut Default::default);
     model.evolve(index, &envelope);
     true
 }

@@ -350,7 +350,7 @@ impl Leases {
             self.phase = Phase::Asking(at.now, seconds);
             effects.push(Effect::AskStandbys(seconds, asked));
         } else {
-            self.grant_alone(at, (at.now, 0), &Promised::new(), effects);
+            self.grant_alone(at, at.now, 0, &Promised::new(), effects);
         }
     }
 
@@ -358,19 +358,19 @@ impl Leases {
     pub fn promised(&mut self, at: HostContext<'_>, promised: &Promised, effects: &mut Vec<Effect>) {
         if let Phase::Asking(asked, seconds) = self.phase {
             self.phase = Phase::Resting;
-            self.grant_alone(at, (asked, seconds), promised, effects);
+            self.grant_alone(at, asked, seconds, promised, effects);
         }
     }
 
     fn grant_alone(
         &mut self,
         at: HostContext<'_>,
-        (asked, seconds): (Duration, u32),
+        asked: Duration, seconds: u32,
         promised: &Promised,
         effects: &mut Vec<Effect>,
     ) {
         let Lists { mut renewed, waived: released, .. } = self.lists(at);
-        renewed.retain(|(id, _)| promises::is_promised(at.compute, (self.host, *id), promised));
+        renewed.retain(|(id, _)| promises::is_promised(at.compute, self.host, *id, promised));
         let has_news = !renewed.is_empty() || !released.is_empty();
         if self.inherited.is_some() && has_news && self.absence() != Some(LeaseAbsence::ShutDown) {
             let until = asked + Duration::from_secs(seconds.into());

@@ -159,13 +159,13 @@ impl Meter {
         &mut self,
         readings: &[Reading],
         clocks: Clocks<'_>,
-        (calendar, first_open): (Calendar, Day),
+        calendar: Calendar, first_open: Day,
     ) {
         let last = BTreeMap::from_iter(std::mem::take(&mut self.last));
         let (is_first, now) = (self.open.until == Timestamp::ZERO, clocks.wall);
         let from = now.before(self.follow(clocks));
         self.open.take_back_after(calendar.day_of(now).max(first_open).0, now);
-        let shares = shares(from, now, (calendar, first_open));
+        let shares = shares(from, now, calendar, first_open);
         for (day, _) in &shares {
             self.open.days.entry(*day).or_default();
         }
@@ -246,7 +246,7 @@ impl Share {
 }
 
 /// The days between two moments, each with its share of that time.
-fn shares(from: Timestamp, now: Timestamp, (calendar, first_open): (Calendar, Day)) -> Vec<(u32, Share)> {
+fn shares(from: Timestamp, now: Timestamp, calendar: Calendar, first_open: Day) -> Vec<(u32, Share)> {
     let day_of = |at: Timestamp| calendar.day_of(at).0;
     let (today, whole) = (day_of(now).max(first_open.0), now.since(from).as_nanos().max(1));
     let first = day_of(from).max(first_open.0).max(today.saturating_sub(MAX_DAYS));

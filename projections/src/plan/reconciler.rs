@@ -163,11 +163,11 @@ impl Reconciler {
     pub fn promise(
         &mut self,
         at: HostContext<'_>,
-        (holder, seconds): (HostId, u32),
+        holder: HostId, seconds: u32,
         servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         if self.leases.is_confirmed() {
-            self.promises.give(at, (holder, seconds), servers)
+            self.promises.give(at, holder, seconds, servers)
         } else {
             Vec::new()
         }
@@ -319,7 +319,7 @@ impl Reconciler {
                 *stage = Stage::Waits(until);
                 continue;
             }
-            if self.boot.holds(planned, (at, self.leases.is_confirmed()), effects) {
+            if self.boot.holds(planned, at, self.leases.is_confirmed(), effects) {
                 // A renewal from before the wait may be over by its end.
                 *stage = Stage::AwaitsRenewal(at.now);
                 continue;

@@ -13,7 +13,7 @@ const KILL_SECONDS: u32 = 15;
 /// gives a server's ports with connections, the busiest first.
 pub fn before(
     compute: &Compute,
-    (planned, order): (&PlannedAction, &EngineRequest),
+    planned: &PlannedAction, order: &EngineRequest,
     ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
     let task = if let ActionKey::Step(task, ..) = planned.name { compute.task(task) } else { None };

@@ -257,7 +257,7 @@ pub fn takeover_wait(compute: &Compute, server: &Server) -> Duration {
 pub fn expected_transfer(
     compute: &Compute,
     from: HostId,
-    (task, server): (TaskId, ServerId),
+    task: TaskId, server: ServerId,
 ) -> Option<TransferRequest> {
     let routine = compute.routine_of(server).filter(|routine| routine.has_changed && routine.from.host == from);
     let routine =

@@ -64,7 +64,7 @@ impl Watch {
             Some((compute.server(task.server()?)?, mode))
         });
         for (server, mode) in asked.chain(claimed).filter(|(server, _)| compute.fence_of(server.id).is_some()) {
-            let order = order_for(compute, server, (server.place.host, compute.settled_epoch(server)), mode);
+            let order = order_for(compute, server, server.place.host, compute.settled_epoch(server), mode);
             watched.extend(order.map(|order| (server.id, order)));
         }
         let watched = watched.into_values().chain(self.replaced(compute)).take(MAX_WATCHED_SERVERS).collect();
@@ -133,7 +133,7 @@ impl Watch {
             let server = compute.server(left.server).filter(|server| is_takeover && server.place.host != left.place.host)?;
             let is_concerned = server.place.host == self.host || self.stands_by(compute, server);
             (is_concerned && left.place.host != self.host).then_some(())?;
-            order_for(compute, server, (left.place.host, epoch), WatchMode::Replace)
+            order_for(compute, server, left.place.host, epoch, WatchMode::Replace)
         })
     }
 
@@ -237,7 +237,7 @@ impl Watch {
     }
 }
 
-fn order_for(compute: &Compute, server: &Server, (holder, epoch): (HostId, Epoch), mode: WatchMode) -> Option<WatchedServer> {
+fn order_for(compute: &Compute, server: &Server, holder: HostId, epoch: Epoch, mode: WatchMode) -> Option<WatchedServer> {
     let first = || server.profile.addresses().next().map(|address| (&address.network, address.address));
     let (network, address) =
         compute.fence_of(server.id).map(|fence| (&fence.network, fence.address)).or_else(first)?;

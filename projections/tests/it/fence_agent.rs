@@ -80,13 +80,13 @@ impl Pair {
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, NIC),
                 AgentAction::Send(_, frame) => {
-                    self.target.hear(("lan", &frame), &[], now, &mut Vec::new());
+                    self.target.hear("lan", &frame, &[], now, &mut Vec::new());
                     continue;
                 }
                 AgentAction::Confirm(..) | AgentAction::AskSip(_) => continue,
             };
             if self.chance(link) {
-                self.source.hear(("lan", &answer), &self.held(), now, &mut acts);
+                self.source.hear("lan", &answer, &self.held(), now, &mut acts);
             }
         }
     }
@@ -101,13 +101,13 @@ impl Pair {
         for act in sent {
             match act {
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
-                    self.target.hear(("lan", &Frame::Has(asked, ROUTER)), &[], now, &mut Vec::new());
+                    self.target.hear("lan", &Frame::Has(asked, ROUTER), &[], now, &mut Vec::new());
                 }
                 AgentAction::Send(_, frame @ Frame::NoticeKind(notice, ..)) if self.chance(link) => {
                     if matches!(notice, NoticeKind::Claim | NoticeKind::Replaced) {
                         self.gate.claimed_at = now;
                     }
-                    self.source.hear(("lan", &frame), &self.held(), now, &mut own);
+                    self.source.hear("lan", &frame, &self.held(), now, &mut own);
                 }
                 AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => {}
             }
@@ -167,7 +167,7 @@ fn an_agent_that_was_frozen_reports_no_lost_gateway_until_its_probes_go_unanswer
     agent.order(&orders(1, None), at(1));
     agent.tick(&[], at(1), &mut Vec::new());
     for frame in [Frame::Has(address(1), ROUTER), Frame::Loop] {
-        agent.hear(("lan", &frame), &[], at(1), &mut Vec::new());
+        agent.hear("lan", &frame, &[], at(1), &mut Vec::new());
     }
     assert_eq!(gateways(&agent, at(1)), [Some(ROUTER)]);
     for second in 60..69 {

@@ -95,9 +95,9 @@ fn losing_every_allowance_at_once_counts_as_a_lock_out() {
     for network in networks {
         world.submit(list(AddressList::Allow, network, None, b"")).unwrap();
     }
-    let without = |networks| world.views.would_drop(source(7), (AddressList::Allow, networks), world.now);
+    let without = |networks| world.views.would_drop(source(7), AddressList::Allow, networks, world.now);
     assert_eq!([&networks[..1], &networks[1..], &networks].map(without), [false, false, true]);
-    assert!(world.views.would_drop(source(9), (AddressList::Allow, &networks), world.now));
+    assert!(world.views.would_drop(source(9), AddressList::Allow, &networks, world.now));
 }
 
 fn addresses(world: &World, query: &DenylistQuery<'_>) -> (Vec<String>, usize) {

@@ -110,7 +110,7 @@ impl World {
 
     /// The decoded entry must equal the decided one; otherwise the decision could not be written.
     fn append(&mut self, command: &Command, events: Vec<Event>) {
-        let envelope = command.envelope(events, (&self.model, self.now), &mut || Salt::new([7; 16]));
+        let envelope = command.envelope(events, &self.model, self.now, &mut || Salt::new([7; 16]));
         let bytes = envelope.encode().expect("every decision can be written down");
         assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
         let index = self.model.applied().next();

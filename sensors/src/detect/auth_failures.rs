@@ -191,7 +191,7 @@ impl Striker {
     /// Adds a strike and returns it; `None` if it is the last one again, seen at the address to
     /// which it was translated. At most `room` strikes are held. If `keeps_proven`, unproven ones
     /// cannot push the others out.
-    pub(super) fn add(&mut self, mut auth_failure: AuthFailure, (room, keeps_proven): (usize, bool)) -> Option<AuthFailure> {
+    pub(super) fn add(&mut self, mut auth_failure: AuthFailure, room: usize, keeps_proven: bool) -> Option<AuthFailure> {
         let is_seen =
             |known: &&mut AuthFailure| known.message == auth_failure.message && known.account != auth_failure.account;
         if let Some(known) = self.auth_failures.iter_mut().rev().take(FEW_AUTH_FAILURES).find(is_seen) {

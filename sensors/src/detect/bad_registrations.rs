@@ -112,7 +112,7 @@ impl BadRegistrations {
     pub(crate) fn auth_failure(
         &mut self,
         (source, victim): (IpAddr, IpAddr),
-        (auth_failure, facts): (AuthFailure, SourceFacts),
+        auth_failure: AuthFailure, facts: SourceFacts,
         is_on: impl Fn(Rule) -> bool,
     ) -> Option<Outcome> {
         let limits = Limits { minute: self.own_limit.unwrap_or(self.limits.minute), ..self.limits };
@@ -123,7 +123,7 @@ impl BadRegistrations {
         } else {
             self.unknown_source(source, auth_failure.strength)?
         };
-        let added = striker.add(auth_failure, (room as usize, facts.is_known));
+        let added = striker.add(auth_failure, room as usize, facts.is_known);
         let (auth_failure, is_new) = (added.unwrap_or(auth_failure), added.is_some());
         striker.note_host(source);
         if is_new && facts.may_have_valid_nonce {

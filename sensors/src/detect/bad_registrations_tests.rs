@@ -50,7 +50,7 @@ fn wrong(account: u64, milliseconds: u64) -> AuthFailure {
 }
 
 fn outcome(rule: &mut BadRegistrations, auth_failure: AuthFailure, facts: SourceFacts) -> Outcome {
-    rule.auth_failure((SOURCE, VICTIM), (auth_failure, facts), |_| true).unwrap()
+    rule.auth_failure((SOURCE, VICTIM), auth_failure, facts, |_| true).unwrap()
 }
 
 /// Plays strikes. Returns each verdict that does not wait and differs from all before it, with the
@@ -131,7 +131,7 @@ fn forged_sources_evict_no_proven_one() {
     (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE));
     for number in 0..(UNPROVEN_CAPACITY as u32 + 1_000) {
         let forged = AuthFailure { strength: Strength::Unproven, ..wrong(1, 20) };
-        rule.auth_failure((Ipv4Addr::from_bits(number).into(), VICTIM), (forged, UNKNOWN_SOURCE), |_| true);
+        rule.auth_failure((Ipv4Addr::from_bits(number).into(), VICTIM), forged, UNKNOWN_SOURCE, |_| true);
     }
     assert_eq!((rule.sources(), rule.evicted()), (UNPROVEN_CAPACITY + 1, 1_000));
     assert!(outcome(&mut rule, wrong(1, 21), UNKNOWN_SOURCE).triggered.is_some());
@@ -182,7 +182,7 @@ fn the_networks_of_one_customer_share_larger_budgets() {
         let mut rule = rule();
         (1..600).find_map(|iteration| {
             let source = std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(iteration), 0, 0, 0, 1).into();
-            let outcome = rule.auth_failure((source, VICTIM), (wrong(1, iteration.into()), UNKNOWN_SOURCE), |_| true);
+            let outcome = rule.auth_failure((source, VICTIM), wrong(1, iteration.into()), UNKNOWN_SOURCE, |_| true);
             outcome.unwrap().triggered.map(|triggered| (iteration, triggered.scope))
         })
     };
@@ -222,7 +222,7 @@ fn the_first_failures_of_many_accounts_wait_within_a_bound() {
 fn a_message_counts_once_before_and_after_its_destination_is_translated() {
     let mut rule = rule();
     let mut counted =
-        |account| rule.auth_failure((SOURCE, VICTIM), (AuthFailure { account, ..wrong(1, 0) }, UNKNOWN_SOURCE), |_| true);
+        |account| rule.auth_failure((SOURCE, VICTIM), AuthFailure { account, ..wrong(1, 0) }, UNKNOWN_SOURCE, |_| true);
     assert_eq!([1, 2, 3].map(|account| counted(account).unwrap().is_new), [true, false, true]);
 }
 
@@ -241,7 +241,7 @@ fn many_addresses_of_one_64_are_one_attacker() {
     let mut rule = rule();
     let scopes = (1..=10_u16).map(|number| {
         let source = IpAddr::V6(std::net::Ipv6Addr::new(0x2001, 0xdb8, 0, 1, 0, 0, 0, number));
-        let outcome = rule.auth_failure((source, VICTIM), (wrong(1, number.into()), UNKNOWN_SOURCE), |_| true);
+        let outcome = rule.auth_failure((source, VICTIM), wrong(1, number.into()), UNKNOWN_SOURCE, |_| true);
         outcome.unwrap().triggered.map(|triggered| triggered.scope)
     });
     assert_eq!(scopes.skip_while(Option::is_none).collect::<Vec<_>>(), [Some(Scope::Prefix(64))]);
@@ -252,7 +252,7 @@ fn if_a_rule_is_off_the_next_one_applies() {
     let mut rule = rule();
     let triggered = (0..40).find_map(|number| {
         let is_on = |rule| rule != Rule::BadRegistrations;
-        let outcome = rule.auth_failure((SOURCE, VICTIM), (wrong(number % 2, number * 100), UNKNOWN_SOURCE), is_on);
+        let outcome = rule.auth_failure((SOURCE, VICTIM), wrong(number % 2, number * 100), UNKNOWN_SOURCE, is_on);
         outcome.unwrap().triggered.map(|triggered| (number, triggered.rule))
     });
     assert_eq!(triggered, Some((29, Rule::SlowGuessing)));

@@ -56,7 +56,7 @@ impl DnsFlood {
     /// Counts a datagram to or from port 53; `client` is the other side.
     pub(crate) fn seen(
         &mut self,
-        (client, is_answer): (IpAddr, bool),
+        client: IpAddr, is_answer: bool,
         payload: &[u8],
         limits: &Limits,
         now: Timestamp,
@@ -123,7 +123,7 @@ mod tests {
         let begin = Timestamp::from_seconds(1_000_000);
         (0..2_000).find(|number| {
             let at = begin.after(Duration::from_nanos(number * 1_000_000_000 / per_second));
-            rule.seen((client, is_answer), &message(kind, is_answer), &Limits::default(), at) != Flow::Usual
+            rule.seen(client, is_answer, &message(kind, is_answer), &Limits::default(), at) != Flow::Usual
         })
     }
 
@@ -143,7 +143,7 @@ mod tests {
         let at = Timestamp::from_seconds(1_000_000);
         let mut seen = |last: u8| {
             let client = IpAddr::from([192, 0, 2, last]);
-            rule.seen((client, false), &message(1, false), &Limits::default(), at) != Flow::Usual
+            rule.seen(client, false, &message(1, false), &Limits::default(), at) != Flow::Usual
         };
         assert_eq!((0..150_u8).map(|number| number % 16).filter(|last| seen(*last)).count(), 50);
         assert!(!seen(16));

@@ -129,7 +129,7 @@ impl Outgoing {
     }
 
     /// Notes a request with this branch. Returns whether its sender now seems to scan.
-    pub(crate) fn asked(&mut self, (path, branch): (Path, &[u8]), request: Request, now: Timestamp) -> bool {
+    pub(crate) fn asked(&mut self, path: Path, branch: &[u8], request: Request, now: Timestamp) -> bool {
         self.requests.insert(self.hash(path, branch), request);
         let pair = (path.source, path.victim);
         if self.destinations.get(&pair).is_some() {
@@ -144,7 +144,7 @@ impl Outgoing {
     /// offence.
     pub(crate) fn answered(
         &mut self,
-        (path, branch): (Path, &[u8]),
+        path: Path, branch: &[u8],
         answer: Answer,
         now: Timestamp,
     ) -> Option<(Request, OutgoingAttack)> {
@@ -166,8 +166,8 @@ impl Outgoing {
         if !is_refused || !names_account || self.is_accepted(path, now) {
             return None;
         }
-        let is_guess = is_registration && has_credentials && self.repeats(path, (user, true), RETRY, now);
-        let is_new_user = !self.repeats(path, (user, false), USER_LASTS, now);
+        let is_guess = is_registration && has_credentials && self.repeats(path, user, true, RETRY, now);
+        let is_new_user = !self.repeats(path, user, false, USER_LASTS, now);
         [(is_guess, OutgoingAttack::Guessing), (is_new_user, OutgoingAttack::Enumeration)].into_iter().find_map(
             |(counts, offence)| (counts && self.add(sender, offence, now)).then_some((request, offence)),
         )
@@ -177,7 +177,7 @@ impl Outgoing {
     /// starts sends all its requests before the first response. Returns the count to report.
     pub(crate) fn confirm(
         &mut self,
-        (sender, offence): (Sender, OutgoingAttack),
+        sender: Sender, offence: OutgoingAttack,
         path: Path,
         now: Timestamp,
     ) -> Option<u32> {
@@ -221,7 +221,7 @@ impl Outgoing {
     fn repeats(
         &mut self,
         path: Path,
-        (user, is_password): (u32, bool),
+        user: u32, is_password: bool,
         within: Duration,
         now: Timestamp,
     ) -> bool {

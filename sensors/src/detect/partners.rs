@@ -91,7 +91,7 @@ impl Partners {
     /// Notes a final response of the address to the system. Returns whether to report the partner.
     pub(crate) fn answered(
         &mut self,
-        (system, address): (IpAddr, IpAddr),
+        system: IpAddr, address: IpAddr,
         (branch, is_carrier): (u32, bool),
         now: Timestamp,
     ) -> bool {
@@ -160,14 +160,14 @@ mod tests {
     #[test]
     fn an_address_becomes_a_partner_when_it_answers_a_request() {
         let mut partners = Partners::new(Key::new([1; 16]));
-        assert!(!partners.answered((address(1), address(2)), (7, false), at(0)), "there was no request");
+        assert!(!partners.answered(address(1), address(2), (7, false), at(0)), "there was no request");
         partners.asked(address(1), address(2), 7, at(0));
         assert!(!partners.has(address(1), address(2), at(0)), "there is no response yet");
         assert!(
-            !partners.answered((address(1), address(2)), (8, false), at(1)),
+            !partners.answered(address(1), address(2), (8, false), at(1)),
             "it answers another request"
         );
-        assert!(partners.answered((address(1), address(2)), (7, false), at(100)));
+        assert!(partners.answered(address(1), address(2), (7, false), at(100)));
         assert!(partners.has(address(1), address(2), at(100)));
         assert!(!partners.has(address(2), address(1), at(100)), "a request alone makes no partner");
         assert!(!partners.has(address(1), address(2), at(100).after(LASTS)));
@@ -179,7 +179,7 @@ mod tests {
         let [one, other, partner]: [IpAddr; 3] =
             ["fd77::2", "fd77::3", "2001:db8::1"].map(|text| text.parse().unwrap());
         partners.asked(one, partner, 7, at(0));
-        assert!(partners.answered((one, partner), (7, false), at(0)));
+        assert!(partners.answered(one, partner, (7, false), at(0)));
         assert!(partners.has(one, partner, at(0)) && !partners.has(other, partner, at(0)));
     }
 
@@ -189,7 +189,7 @@ mod tests {
         let reported = (0..48).filter(|hour| {
             let now = at(hour * 3_600);
             partners.asked(address(1), address(2), 7, now);
-            let is_due = partners.answered((address(1), address(2)), (7, false), now);
+            let is_due = partners.answered(address(1), address(2), (7, false), now);
             if is_due {
                 partners.reported(address(1), address(2), now);
             }

@@ -69,7 +69,7 @@ impl PrefixWalk {
     pub(crate) fn called(
         &mut self,
         source: IpAddr,
-        (user, is_proven, is_forbidden): (&[u8], bool, bool),
+        user: &[u8], is_proven: bool, is_forbidden: bool,
         limit: Limit,
         now: Timestamp,
     ) -> Option<Walked> {
@@ -242,7 +242,7 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let mut call = |source: &str, prefix: &str, is_proven| {
             let user = format!("{prefix}442039967796");
-            rule.called(source.parse().unwrap(), (user.as_bytes(), is_proven, true), LIMIT, at(0))
+            rule.called(source.parse().unwrap(), user.as_bytes(), is_proven, true, LIMIT, at(0))
         };
         for prefix in ["0", "00", "000"] {
             call("192.0.2.102", prefix, true);
@@ -266,7 +266,7 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
         let mut call =
-            |user: &str, second| rule.called(source, (user.as_bytes(), true, true), LIMIT, at(second));
+            |user: &str, second| rule.called(source, user.as_bytes(), true, true, LIMIT, at(second));
         assert_eq!(call("824810441519471629", 0), None);
         assert_eq!(call("824810441519471629", 20), None, "the same again");
         assert_eq!(call("825810441519471629", 35), None);
@@ -281,12 +281,12 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
         for prefix in ["0", "00", "000"] {
-            rule.called(source, (format!("{prefix}44203996779").as_bytes(), false, true), LIMIT, at(0));
+            rule.called(source, format!("{prefix}44203996779").as_bytes(), false, true, LIMIT, at(0));
         }
         let seen: Vec<bool> = ["0", "00", "000"]
             .iter()
             .filter_map(|prefix| {
-                rule.called(source, (format!("{prefix}44203996779").as_bytes(), true, true), LIMIT, at(1))
+                rule.called(source, format!("{prefix}44203996779").as_bytes(), true, true, LIMIT, at(1))
             })
             .map(|walked| walked.is_proven)
             .collect();

@@ -46,7 +46,7 @@ impl Probes {
     }
 
     /// Judges the requests. Of the last `asked` addresses, `silent` have never responded.
-    pub(super) fn judge(&self, (asked, silent): (usize, usize), are_options: bool) -> Monitoring {
+    pub(super) fn judge(&self, asked: usize, silent: usize, are_options: bool) -> Monitoring {
         let (count, lasts) = (u32::from(self.count), self.last.saturating_sub(self.first));
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();

@@ -163,7 +163,7 @@ impl Protected {
             return false;
         }
         let kind = if attempt.is_proven { Kind::Connection } else { Kind::Datagram };
-        let is_new = self.add_phone((source, victim), socket, (attempt.name, kind), now);
+        let is_new = self.add_phone((source, victim), socket, attempt.name, kind, now);
         let Some(known) = self.table.get_mut(&pair) else { return true };
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
         (known.at, known.last, known.met_at) = (now, last, if is_proven { now } else { 0 });
@@ -187,7 +187,7 @@ impl Protected {
     }
 
     /// Lists a phone. Returns whether it is new.
-    fn add_phone(&mut self, ends: (IpAddr, IpAddr), socket: Socket, (name, kind): (Name, Kind), now: u32) -> bool {
+    fn add_phone(&mut self, ends: (IpAddr, IpAddr), socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
         let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
         let (before, is_new, after) = (office.len(), office.add_phone(socket, name, kind, now), office.len());
         self.held = (self.held + after.max(PLACES)).saturating_sub(before.max(PLACES));
@@ -266,15 +266,15 @@ impl Protected {
     }
 
     /// Lists the port of a trunk or a partner.
-    pub(crate) fn trunk_works(&mut self, (source, port): (IpAddr, u16), system: IpAddr, now: Timestamp) {
-        self.add_phone((source, system), socket(source, port), (Name::default(), Kind::Trunk), seconds(now));
+    pub(crate) fn trunk_works(&mut self, source: IpAddr, port: u16, system: IpAddr, now: Timestamp) {
+        self.add_phone((source, system), socket(source, port), Name::default(), Kind::Trunk, seconds(now));
         self.note_networks(source, seconds(now) + LASTS);
     }
 
     /// Lists a phone that the host knows. That gives no standing, since it may need no password.
     pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
         let (source, name) = (phone.ip(), Name { user, owner: user, login: 0 });
-        self.add_phone((source, system), socket(source, phone.port()), (name, Kind::Restored), seconds(now));
+        self.add_phone((source, system), socket(source, phone.port()), name, Kind::Restored, seconds(now));
         self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.has_restored_phones = true);
     }
 
@@ -384,8 +384,8 @@ impl Protected {
     /// Notes a rejection at a port with this use. Returns why it is no guess, if it is none.
     pub(crate) fn exemption(
         &mut self,
-        (path, port): (Path, Port),
-        (attempt, ambiguity): (&Attempt, Ambiguity),
+        path: Path, port: Port,
+        attempt: &Attempt, ambiguity: Ambiguity,
         now: Timestamp,
     ) -> Option<Exemption> {
         let (pair, socket) = (self.pair(path.source, path.victim), socket(path.source, attempt.source_port));

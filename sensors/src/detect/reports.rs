@@ -145,7 +145,7 @@ impl Reports {
     /// Notes a verdict. Returns its duration in seconds, or `None` if it is not to be reported.
     pub(crate) fn verdict(
         &mut self,
-        (subject, place): (Subject, VerdictScope),
+        subject: Subject, place: VerdictScope,
         rule: Rule,
         (evidence, seconds): (Evidence, u64),
         now: Timestamp,
@@ -232,7 +232,7 @@ mod tests {
     fn a_verdict_repeats_after_half_its_time_or_with_better_evidence() {
         let mut reports = Reports::new(Key::new([1; 16]));
         let mut report = |evidence, second| {
-            reports.verdict((subject(1), VerdictScope::Whole), Rule::Sweep, (evidence, 300), at(second)).is_some()
+            reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, (evidence, 300), at(second)).is_some()
         };
         let reported: Vec<bool> =
             [0, 1, 149, 150, 151].map(|second| report(Evidence::Unproven, second)).to_vec();
@@ -246,7 +246,7 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let report = |reports: &mut Reports, second| {
             let proven = (Evidence::Proven, 3_600);
-            reports.verdict((subject(1), VerdictScope::Whole), Rule::BadRegistrations, proven, at(second)).is_some()
+            reports.verdict(subject(1), VerdictScope::Whole, Rule::BadRegistrations, proven, at(second)).is_some()
         };
         assert!(report(&mut reports, 0) && !report(&mut reports, 10));
         reports.release(subject(1), at(20));
@@ -259,7 +259,7 @@ mod tests {
         let seconds: Vec<Option<u64>> = (0..7)
             .map(|round| {
                 let verdict = (Evidence::Unproven, 300);
-                reports.verdict((subject(1), VerdictScope::Whole), Rule::Sweep, verdict, at(round * 4_000))
+                reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, verdict, at(round * 4_000))
             })
             .collect();
         assert_eq!(seconds, [300, 300, 600, 1_200, 2_400, 3_600, 3_600].map(Some));
@@ -272,14 +272,14 @@ mod tests {
         for number in 0..10_000 {
             let unproven = (Evidence::Unproven, 300);
             reported.0 += u32::from(
-                reports.verdict((subject(number), VerdictScope::Whole), Rule::Sweep, unproven, at(0)).is_some(),
+                reports.verdict(subject(number), VerdictScope::Whole, Rule::Sweep, unproven, at(0)).is_some(),
             );
         }
         for number in 0..300 {
             let proven = (Evidence::Proven, 3_600);
             let subject = subject(100_000 + number);
             reported.1 +=
-                u32::from(reports.verdict((subject, VerdictScope::Whole), Rule::Sweep, proven, at(0)).is_some());
+                u32::from(reports.verdict(subject, VerdictScope::Whole, Rule::Sweep, proven, at(0)).is_some());
         }
         assert_eq!(reported, (300, 300));
         assert_eq!(reports.suppressed(), 9_700);

@@ -329,7 +329,7 @@ impl Source {
         self.note_user(User::new(callee, step, now), limits.users);
         if !is_down {
             let user = if is_registrar { ANY_USER } else { callee.user };
-            self.note_victim((callee.victim, user, is_heard), limits, seconds(now));
+            self.note_victim(callee.victim, user, is_heard, limits, seconds(now));
         }
     }
 
@@ -376,7 +376,7 @@ impl Source {
         }
         let asked = self.victims.iter().filter(|victim| victim.name != 0);
         let silent = asked.clone().filter(|victim| !victim.is_heard).count();
-        self.probes.judge((asked.count(), silent), !self.has_register)
+        self.probes.judge(asked.count(), silent, !self.has_register)
     }
 
     /// Whether it may be a phone that tries a few registrars in turn, of which at most one has ever
@@ -423,7 +423,7 @@ impl Source {
 
     /// Notes invented credentials. They may also come from an honest client whose nonce is too old.
     pub(crate) fn note_invented_credentials(&mut self, victim: u32, limits: &Limits, now: Timestamp) {
-        self.note_victim((victim, ANY_USER, true), limits, seconds(now));
+        self.note_victim(victim, ANY_USER, true, limits, seconds(now));
     }
 
     /// Clears the request for this user because its credentials came, and perhaps the one to the
@@ -498,7 +498,7 @@ impl Source {
     pub(crate) fn unsuccessful_users(
         &self,
         victim: u32,
-        (limit, is_unseen): (Limit, bool),
+        limit: Limit, is_unseen: bool,
         has_registered: impl Fn(u32) -> bool,
         now: Timestamp,
     ) -> Option<Amount> {
@@ -680,7 +680,7 @@ impl Source {
         (held < weight || (held == weight && asked.step != Step::AskedUnseen)).then_some(index)
     }
 
-    fn note_victim(&mut self, (name, user, is_heard): (u32, u32, bool), limits: &Limits, now: u32) {
+    fn note_victim(&mut self, name: u32, user: u32, is_heard: bool, limits: &Limits, now: u32) {
         let oldest = limits.victims_slow.within.as_secs();
         if let Some(known) = self.victims.iter_mut().find(|victim| victim.name == name) {
             known.last = now;

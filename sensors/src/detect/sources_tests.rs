@@ -26,7 +26,7 @@ fn from_port(user: u32, port: u16) -> Callee {
 }
 
 fn unsuccessful(source: &Source, now: u64) -> Option<u32> {
-    source.unsuccessful_users(VICTIM, (limits().users, false), |_| false, at(now)).map(|amount| amount.count)
+    source.unsuccessful_users(VICTIM, limits().users, false, |_| false, at(now)).map(|amount| amount.count)
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn phones_of_a_silent_registrar_are_no_attackers() {
         source.ask(question(user, VICTIM), &limits(), at(0));
     }
     assert_eq!(unsuccessful(&source, 10), None);
-    let unseen = source.unsuccessful_users(VICTIM, (limits().users, true), |_| false, at(10));
+    let unseen = source.unsuccessful_users(VICTIM, limits().users, true, |_| false, at(10));
     assert_eq!(unseen.map(|amount| amount.count), Some(16), "but not where its responses are never seen");
 }
 
@@ -148,7 +148,7 @@ fn answers_that_were_received_are_proof() {
         source.refused(from_port(user, 5060), false, &limits(), at(0));
         source.received(user);
     }
-    let amount = source.unsuccessful_users(VICTIM, (limits().users, false), |_| false, at(0));
+    let amount = source.unsuccessful_users(VICTIM, limits().users, false, |_| false, at(0));
     assert_eq!(amount, Some(Amount { count: 8, is_proven: true }));
 }
 
@@ -178,7 +178,7 @@ fn a_system_that_asks_each_phone_for_its_user_is_no_scanner() {
         source.refused(Callee { user: 100 + phone, victim: phone, port: 5060 }, false, &limits(), at(0));
     }
     for phone in 1..=12 {
-        assert_eq!(source.unsuccessful_users(phone, (limits().users, false), |_| false, at(5)), None);
+        assert_eq!(source.unsuccessful_users(phone, limits().users, false, |_| false, at(5)), None);
     }
     assert_eq!(source.unsuccessful_victims(&limits(), at(5)), None);
 }

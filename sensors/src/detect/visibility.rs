@@ -96,7 +96,7 @@ impl Visibility {
     }
 
     /// Notes a response of the victim from this port to a source.
-    pub(crate) fn answered(&mut self, (victim, port): (IpAddr, u16), source: IpAddr, now: Timestamp) {
+    pub(crate) fn answered(&mut self, victim: IpAddr, port: u16, source: IpAddr, now: Timestamp) {
         if let Some(known) = self.place(victim) {
             (known.answered, known.unanswered, known.is_reported) = (now, 0, false);
             // An attacker can answer requests that were never sent, to pass as one of our systems.
@@ -302,7 +302,7 @@ mod tests {
         assert_eq!(visibility.seen(VICTIM, at(0)), Seen::default());
         visibility.asked(VICTIM, Some(SOURCE), at(0));
         assert_eq!(visibility.seen(VICTIM, at(1)), Seen { requests: true, answers: false });
-        visibility.answered((VICTIM, 5060), SOURCE, at(2));
+        visibility.answered(VICTIM, 5060, SOURCE, at(2));
         assert_eq!(visibility.seen(VICTIM, at(3)), Seen { requests: true, answers: true });
         assert_eq!(visibility.seen(VICTIM, at(61)), Seen { requests: false, answers: true });
     }
@@ -312,7 +312,7 @@ mod tests {
         let mut visibility = Visibility::new(Key::new([1; 16]));
         let addresses =
             |numbers: std::ops::Range<u32>| numbers.map(|number| IpAddr::from(number.to_be_bytes()));
-        addresses(0..3_000).for_each(|system| visibility.answered((system, 5060), SOURCE, at(0)));
+        addresses(0..3_000).for_each(|system| visibility.answered(system, 5060, SOURCE, at(0)));
         addresses(3_000..100_000).for_each(|unused| _ = visibility.asked(unused, Some(SOURCE), at(1)));
         assert!(addresses(0..3_000).all(|system| visibility.has_responded(system)));
     }
@@ -320,11 +320,11 @@ mod tests {
     #[test]
     fn a_victim_that_stops_responding_is_reported_once() {
         let mut visibility = Visibility::new(Key::new([1; 16]));
-        visibility.answered((VICTIM, 5060), SOURCE, at(0));
+        visibility.answered(VICTIM, 5060, SOURCE, at(0));
         let reported: Vec<u64> =
             (1..100).filter(|second| visibility.asked(VICTIM, Some(SOURCE), at(*second))).collect();
         assert_eq!(reported, [33]);
-        visibility.answered((VICTIM, 5060), SOURCE, at(100));
+        visibility.answered(VICTIM, 5060, SOURCE, at(100));
         assert_eq!(
             (101..200).filter(|second| visibility.asked(VICTIM, Some(SOURCE), at(*second))).count(),
             1
@@ -338,7 +338,7 @@ mod tests {
             visibility.asked(VICTIM, Some(SOURCE), at(second));
         }
         assert!(!visibility.is_down(VICTIM, at(10)), "it never responded");
-        visibility.answered((VICTIM, 5060), SOURCE, at(10));
+        visibility.answered(VICTIM, 5060, SOURCE, at(10));
         assert!(!visibility.is_down(VICTIM, at(60)), "there was no request");
         let down = (60..80).find(|second| {
             visibility.asked(VICTIM, Some(SOURCE), at(*second));
@@ -360,7 +360,7 @@ mod tests {
             .map(|last| {
                 let client = IpAddr::from([203, 0, 113, last]);
                 visibility.asked(VICTIM, Some(client), at(0));
-                visibility.answered((VICTIM, 5080), client, at(0));
+                visibility.answered(VICTIM, 5080, client, at(0));
                 visibility.is_system(VICTIM)
             })
             .collect();

@@ -61,7 +61,7 @@ impl Walks {
     /// Notes that the victim told the source that a user does not exist.
     pub(crate) fn refused(
         &mut self,
-        (source, port): (IpAddr, u16),
+        source: IpAddr, port: u16,
         victim: IpAddr,
         user: u32,
         now: Timestamp,
@@ -77,7 +77,7 @@ impl Walks {
     pub(crate) fn spares_call(
         &mut self,
         ends: (IpAddr, IpAddr),
-        (number, country): (u32, Option<u32>),
+        number: u32, country: Option<u32>,
         now: Timestamp,
     ) -> bool {
         let Some(walk) = self.enter(ends, now) else { return false };

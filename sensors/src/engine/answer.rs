@@ -56,7 +56,7 @@ impl Engine {
     /// Handles a final response of a victim.
     pub(super) fn answer(&mut self, captured: &CapturedMessage<'_, '_>, status: u16, findings: &mut Vec<Finding>) {
         let CapturedMessage { message, path, seen, .. } = *captured;
-        self.visibility.answered((path.victim, path.victim_port), path.source, seen.now);
+        self.visibility.answered(path.victim, path.victim_port, path.source, seen.now);
         let kind = kind_of(method_of(message));
         let has_clients = self.visibility.has_clients(path.victim);
         if !has_clients {
@@ -75,7 +75,7 @@ impl Engine {
             return;
         }
         let answer = Answer { status, is_stale: challenges.is_stale };
-        match self.transactions.answered((path, kind), (message, branch.value), status, seen.now) {
+        match self.transactions.answered(path, kind, (message, branch.value), status, seen.now) {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
                 if is_registrar && (has_clients || !self.goes_outside(path)) {
@@ -109,7 +109,7 @@ impl Engine {
         // Only after the judgement: the source did not have this nonce yet when it sent the
         // request.
         if is_challenge && !seen.is_tunnelled {
-            self.note_challenges(captured, (kind, branch, has_clients), &challenges);
+            self.note_challenges(captured, kind, branch, has_clients, &challenges);
         }
     }
 
@@ -117,7 +117,7 @@ impl Engine {
     fn note_challenges(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (kind, branch, has_clients): (AttackKind, Branch<'_>, bool),
+        kind: AttackKind, branch: Branch<'_>, has_clients: bool,
         challenges: &Challenges<'_>,
     ) {
         let CapturedMessage { message, path, seen, .. } = *captured;
@@ -139,7 +139,7 @@ impl Engine {
             if is_diverted || (follows && is_ours) {
                 self.proofs.share(nonce, seen.now);
             }
-            self.proofs.sent(path.source, (path.victim, is_ours), nonce, seen.now);
+            self.proofs.sent(path.source, path.victim, is_ours, nonce, seen.now);
         }
     }
 
@@ -158,7 +158,7 @@ impl Engine {
             _ if self.protected.has(path.source, path.victim, seen.now) => TagOrigin::Predictable,
             _ => TagOrigin::Refused,
         };
-        self.proofs.sent_tag(path.source, path.victim, (tag, origin), seen.now);
+        self.proofs.sent_tag(path.source, path.victim, tag, origin, seen.now);
     }
 
     fn judged(
@@ -194,7 +194,7 @@ impl Engine {
                 }
             }
             AttemptOutcome::AuthFailure(strength, ambiguity) => {
-                self.auth_failure(&Rejected::of(captured, attempt), (strength, ambiguity), findings);
+                self.auth_failure(&Rejected::of(captured, attempt), strength, ambiguity, findings);
             }
         }
     }
@@ -242,7 +242,7 @@ impl Engine {
         let callee = self.callee(captured, asked);
         let is_misdialled = kind == AttackKind::Invite
             && matches!(answer.status, 404 | 484 | 604)
-            && self.is_misdialled(captured, (asked, callee.user));
+            && self.is_misdialled(captured, asked, callee.user);
         let limits = &self.prepared.policy.limits;
         // Only the methods without a kind of their own matter below.
         let method = if kind == AttackKind::Other { method_of(message) } else { &[] };
@@ -263,7 +263,7 @@ impl Engine {
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
-            _ if is_misdialled => return self.check_prefix_walk(captured, (asked, false), findings),
+            _ if is_misdialled => return self.check_prefix_walk(captured, asked, false, findings),
             (403 | 404 | 604, AttackKind::Register)
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
                 if kind != AttackKind::Options || !is_own() =>
@@ -298,7 +298,7 @@ impl Engine {
         if kind == AttackKind::Invite {
             self.check_foreign_call(captured, asked, answer.status, findings);
         } else if matches!(answer.status, 403 | 404 | 604) {
-            self.walk(captured, (kind, callee.user, is_own()), findings);
+            self.walk(captured, kind, callee.user, is_own(), findings);
         }
         if has_enough_to_judge {
             self.judge_requests(captured, kind, findings);
@@ -308,13 +308,13 @@ impl Engine {
     /// Whether a call to an unknown number may be one that a new trunk delivers: both numbers are
     /// written as carriers do, and the source has not used up its ration of such calls.
     #[cold]
-    fn is_misdialled(&mut self, captured: &CapturedMessage<'_, '_>, (asked, user): (&[u8], u32)) -> bool {
+    fn is_misdialled(&mut self, captured: &CapturedMessage<'_, '_>, asked: &[u8], user: u32) -> bool {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let caller = message.from().map(|from| from.user()).unwrap_or_default();
         is_whole_number(asked)
             && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
             && !self.protected.knows(path.source, path.victim, seen.now)
-            && self.walks.spares_call((path.source, path.victim), (user, country_called(asked)), seen.now)
+            && self.walks.spares_call((path.source, path.victim), user, country_called(asked), seen.now)
     }
 
     /// The victim accepted a request without credentials, so the source has business there.
@@ -353,7 +353,7 @@ impl Engine {
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         let is_proven = source.note_proof(is_proven, seen.now);
         let is_within = if is_heard {
-            is_within_rate(source, (limits, &self.protected), path, seen.now)
+            is_within_rate(source, limits, &self.protected, path, seen.now)
         } else {
             source.may_send_unknown(limits.protected_requests, seen.now)
         };
@@ -374,7 +374,7 @@ impl Engine {
         let CapturedMessage { path, seen, .. } = *captured;
         let is_refused = matches!(status, 401 | 403 | 404 | 407 | 484);
         if is_refused {
-            self.check_prefix_walk(captured, (user, !matches!(status, 404 | 484)), findings);
+            self.check_prefix_walk(captured, user, !matches!(status, 404 | 484), findings);
         }
         if !is_foreign(user)
             || self.protected.has(path.source, path.victim, seen.now)
@@ -387,7 +387,7 @@ impl Engine {
         if !is_refused {
             let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
             let about = (NoteKind::CallFromUnknown, 0);
-            return self.note((path, captured.source_port), about, (&detection, seen), findings);
+            return self.note((path, captured.source_port), about, &detection, seen, findings);
         }
         self.foreign_call_refused(captured, Count::Points, findings);
     }

@@ -72,14 +72,14 @@ impl Engine {
     pub(super) fn auth_failure(
         &mut self,
         rejected: &Rejected<'_, '_>,
-        (mut strength, ambiguity): (Strength, Ambiguity),
+        mut strength: Strength, ambiguity: Ambiguity,
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, attempt, .. } = *rejected;
         let mut facts = self.facts(rejected);
         let may_return =
             facts.neighbours.port == Port::Idle && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
-        match self.protected.exemption((path, facts.neighbours.port), (attempt, ambiguity), seen.now) {
+        match self.protected.exemption(path, facts.neighbours.port, attempt, ambiguity, seen.now) {
             Some(Exemption::Slow { is_steady: true }) => return self.note_stale_device(rejected, findings),
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
@@ -98,16 +98,16 @@ impl Engine {
             self.note(
                 rejected.flow(),
                 (NoteKind::AccountUnderAttack, attempt.account),
-                (&detection, seen),
+                &detection, seen,
                 findings,
             );
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
-        let auth_failure = self.auth_failure_of(rejected, (strength, ambiguity), facts.neighbours.port);
+        let auth_failure = self.auth_failure_of(rejected, strength, ambiguity, facts.neighbours.port);
         let (policy, ends) = (&self.prepared.policy, (path.source, path.victim));
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.use_rules_of(policy.systems.get(&path.victim));
-        let Some(outcome) = self.bad_registrations.auth_failure(ends, (auth_failure, facts), is_on) else { return };
+        let Some(outcome) = self.bad_registrations.auth_failure(ends, auth_failure, facts, is_on) else { return };
         self.statistics.auth_failures += u64::from(outcome.is_new);
         self.has_suspect |= outcome.is_near;
         if facts.is_known {
@@ -121,21 +121,21 @@ impl Engine {
             self.note(
                 rejected.flow(),
                 (NoteKind::SpoofSuspected, detection.rule as u64),
-                (&detection, seen),
+                &detection, seen,
                 findings,
             );
         }
         if let Some(triggered) = outcome.triggered {
-            self.act_on(rejected, facts, (triggered, &outcome), findings);
+            self.act_on(rejected, facts, triggered, &outcome, findings);
         } else if is_certain && !facts.is_known && outcome.is_new {
-            self.unknown_sources_failed(rejected, (&outcome, auth_failure.is_in_use), findings);
+            self.unknown_sources_failed(rejected, &outcome, auth_failure.is_in_use, findings);
         }
     }
 
     fn auth_failure_of(
         &self,
         rejected: &Rejected<'_, '_>,
-        (strength, ambiguity): (Strength, Ambiguity),
+        strength: Strength, ambiguity: Ambiguity,
         port: Port,
     ) -> AuthFailure {
         let Rejected { seen, attempt, message, .. } = *rejected;
@@ -163,7 +163,7 @@ impl Engine {
         if rejected.message.is_some() {
             let detection = self.detection_of(rejected, Rule::SlowGuessing);
             let about = (NoteKind::StaleCredential, rejected.attempt.account);
-            self.note(rejected.flow(), about, (&detection, rejected.seen), findings);
+            self.note(rejected.flow(), about, &detection, rejected.seen, findings);
         }
     }
 
@@ -172,7 +172,7 @@ impl Engine {
         &mut self,
         rejected: &Rejected<'_, '_>,
         facts: SourceFacts,
-        (triggered, outcome): (Triggered, &Outcome),
+        triggered: Triggered, outcome: &Outcome,
         findings: &mut Vec<Finding>,
     ) {
         let (Rejected { path, seen, .. }, flow) = (*rejected, rejected.flow());
@@ -188,7 +188,7 @@ impl Engine {
         }
         // Further guesses of a reported attack must not cost a quotation.
         let is_exempted = most == Sanction::Observe || self.is_exempted(path);
-        let about = VerdictScope::of(self.scope_for(path, (scope, most), seen), path.victim, is_exempted);
+        let about = VerdictScope::of(self.scope_for(path, scope, most, seen), path.victim, is_exempted);
         let is_news = self.reports.should_report((Subject::of(path.source), about), rule, evidence, seen.now);
         if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
             return;
@@ -202,7 +202,7 @@ impl Engine {
         if outcome.waits {
             return self.await_success(flow, detection, seen, findings);
         }
-        let seen = self.stop_waiting((path, rule), seen);
+        let seen = self.stop_waiting(path, rule, seen);
         let mut others =
             Vec::from_iter(outcome.other_ports.iter().map(|port| SocketAddr::new(path.source, *port)));
         if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(flow.1) {
@@ -247,7 +247,7 @@ impl Engine {
     fn unknown_sources_failed(
         &mut self,
         rejected: &Rejected<'_, '_>,
-        (outcome, is_in_use): (&Outcome, bool),
+        outcome: &Outcome, is_in_use: bool,
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, .. } = *rejected;
@@ -270,7 +270,7 @@ impl Engine {
         if may_be_start && outcome.failures < limit * LENIENCE {
             return self.await_success(rejected.flow(), detection, seen, findings);
         }
-        let seen = self.stop_waiting((path, detection.rule), seen);
+        let seen = self.stop_waiting(path, detection.rule, seen);
         self.detection(rejected.flow(), detection, seen, findings);
     }
 

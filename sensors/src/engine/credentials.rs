@@ -63,7 +63,7 @@ impl Engine {
         let Some(key) = self.await_response(captured, &attempt, findings) else { return };
         self.sources.get(path.source).into_iter().for_each(|source| source.attempt = key);
         if let Some(unanswered) = unanswered {
-            self.goes_on((captured, &attempt), (unanswered, previous, previous == key), findings);
+            self.goes_on(captured, &attempt, unanswered, previous, previous == key, findings);
         }
         if attempt.kind == AttackKind::Register && !is_heard {
             self.request_only(captured, &attempt, findings);
@@ -88,7 +88,7 @@ impl Engine {
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.auth_failure(&Rejected::of(captured, attempt), (attempt.strength(), Ambiguity::None), findings);
+            self.auth_failure(&Rejected::of(captured, attempt), attempt.strength(), Ambiguity::None, findings);
         }
         Some(key)
     }
@@ -101,7 +101,7 @@ impl Engine {
             Sent::Once => return,
             Sent::Again => {}
             Sent::Rejected => {
-                self.auth_failure(&Rejected::of(captured, attempt), (Strength::Weak, Ambiguity::None), findings)
+                self.auth_failure(&Rejected::of(captured, attempt), Strength::Weak, Ambiguity::None, findings)
             }
         }
         let limit = self.prepared.policy.limits.volume;
@@ -132,7 +132,7 @@ impl Engine {
     pub(super) fn attempt<'a>(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (parties, kind): (&Parties<'_>, AttackKind),
+        parties: &Parties<'_>, kind: AttackKind,
         first: Option<(&Credentials<'a>, Option<Repeated>)>,
         others: impl Iterator<Item = Credentials<'a>>,
     ) -> Attempt {

@@ -139,7 +139,7 @@ impl Engine {
         let is_unseen =
             !self.visibility.has_responded(path.victim) && !self.visibility.is_down(path.victim, now);
         let has_registered = |user| self.proofs.is_marked(registration_of(self.key, victim, user));
-        let users = source.unsuccessful_users(victim, (limits.users, is_unseen), has_registered, now);
+        let users = source.unsuccessful_users(victim, limits.users, is_unseen, has_registered, now);
         let victims = source.unsuccessful_victims(limits, now);
         [
             users.map(|amount| (Rule::Enumeration, amount.count, amount.is_proven)),

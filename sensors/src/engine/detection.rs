@@ -91,7 +91,7 @@ impl Engine {
         detection: Detection,
         findings: &mut Vec<Finding>,
     ) {
-        self.detect_quoting(captured, (detection, None), findings);
+        self.detect_quoting(captured, detection, None, findings);
     }
 
     /// Charges the source of a message with `agent`, if the message has several user agents.
@@ -99,7 +99,7 @@ impl Engine {
     pub(super) fn detect_quoting(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (mut detection, agent): (Detection, Option<&[u8]>),
+        mut detection: Detection, agent: Option<&[u8]>,
         findings: &mut Vec<Finding>,
     ) {
         self.corroborate(captured.path.source, &mut detection);
@@ -136,7 +136,7 @@ impl Engine {
             if self.may_be_removed_accounts(flow.0, &detection, seen) {
                 return self.await_success(flow, detection, seen, findings);
             }
-            seen = self.stop_waiting((flow.0, Rule::Enumeration), seen);
+            seen = self.stop_waiting(flow.0, Rule::Enumeration, seen);
         }
         self.apply_without_waiting(flow, detection, seen, findings);
     }
@@ -153,13 +153,13 @@ impl Engine {
             Mode::Off => return,
             Mode::Observe => {
                 let about = (NoteKind::RuleObserved, detection.rule as u64);
-                return self.note((path, source_port), about, (&detection, seen), findings);
+                return self.note((path, source_port), about, &detection, seen, findings);
             }
             Mode::Enforce => {}
         }
         if detection.rule == Rule::Sweep && self.may_be_monitoring((path, source_port), &detection, seen) {
             if !self.sources.get(path.source).is_some_and(|source| source.seeks_registrar()) {
-                self.note((path, source_port), (NoteKind::Monitoring, 0), (&detection, seen), findings);
+                self.note((path, source_port), (NoteKind::Monitoring, 0), &detection, seen, findings);
             }
             return;
         }
@@ -174,11 +174,11 @@ impl Engine {
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        match self.consequence((path, source_port), &detection, seen) {
+        match self.consequence(path, source_port, &detection, seen) {
             Consequence::Verdict(scope) => detection.scope = scope,
             Consequence::Note(kind) => {
                 let about = (kind, detection.rule as u64);
-                return self.note((path, source_port), about, (&detection, seen), findings);
+                return self.note((path, source_port), about, &detection, seen, findings);
             }
             Consequence::Nothing => return,
         }
@@ -191,7 +191,7 @@ impl Engine {
             if let VerdictScope::Network(length) = flow { length } else { Subject::OWN },
         );
         let evidence = (detection.evidence, seconds);
-        let Some(seconds) = self.reports.verdict((subject, flow), detection.rule, evidence, seen.now) else {
+        let Some(seconds) = self.reports.verdict(subject, flow, detection.rule, evidence, seen.now) else {
             return;
         };
         self.statistics.attacks += 1;
@@ -200,7 +200,7 @@ impl Engine {
         }
         let wider = self.port_closed(path, &detection, seen);
         let verdict =
-            Verdict { spared, ..self.verdict((path, source_port), detection, (sanction, seconds), seen) };
+            Verdict { spared, ..self.verdict((path, source_port), detection, sanction, seconds, seen) };
         self.blocked.block_for(&verdict, seen.now);
         findings.push(Finding::Attack(verdict));
         if let Some(wider) = wider {
@@ -209,7 +209,7 @@ impl Engine {
     }
 
     /// The scope that a drop may have. One at an address with phones holds at the victim only.
-    pub(super) fn scope_for(&self, path: Path, (scope, most): (Scope, Sanction), seen: PacketContext) -> Scope {
+    pub(super) fn scope_for(&self, path: Path, scope: Scope, most: Sanction, seen: PacketContext) -> Scope {
         let drops = Sanction::SoftBlock <= most && !self.is_exempted(path) && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
         let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
@@ -222,7 +222,7 @@ impl Engine {
 
     /// Gives a charge that scope. Returns the phones that its drop goes around.
     fn narrow(&self, path: Path, detection: &mut Detection, seen: PacketContext) -> Vec<SocketAddr> {
-        detection.scope = self.scope_for(path, (detection.scope, detection.most), seen);
+        detection.scope = self.scope_for(path, detection.scope, detection.most, seen);
         if detection.scope != Scope::AroundPhones {
             return Vec::new();
         }
@@ -255,7 +255,7 @@ impl Engine {
         &self,
         (path, source_port): (Path, u16),
         detection: Detection,
-        (sanction, seconds): (Sanction, u64),
+        sanction: Sanction, seconds: u64,
         seen: PacketContext,
     ) -> Verdict {
         let Detection { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
@@ -292,7 +292,7 @@ impl Engine {
         &mut self,
         (path, source_port): (Path, u16),
         (kind, about): (NoteKind, u64),
-        (detection, seen): (&Detection, PacketContext),
+        detection: &Detection, seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         let is_of_victim = matches!(

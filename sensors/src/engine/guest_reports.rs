@@ -54,7 +54,7 @@ impl TlsClients {
     fn server_of(
         &self,
         (client, port): (IpAddr, u16),
-        (reported, addresses): (IpAddr, &[IpAddr]),
+        reported: IpAddr, addresses: &[IpAddr],
         now: Timestamp,
     ) -> Option<SocketAddr> {
         let preferred = addresses.iter().filter(|address| **address == reported);
@@ -87,7 +87,7 @@ impl Engine {
         // Reporters split long messages and drop what does not fit.
         let seen =
             PacketContext { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, nic: None };
-        let server_of = |client, reported| self.tls_clients.server_of(client, (reported, addresses), now);
+        let server_of = |client, reported| self.tls_clients.server_of(client, reported, addresses, now);
         if let Some(server) = server_of((source, source_port), destination) {
             (datagram.destination, datagram.destination_port) = (server.ip(), server.port());
         } else if let Some(server) = server_of((destination, destination_port), source) {
@@ -120,7 +120,7 @@ impl Engine {
             let is_known = self.prepared.is_listed_for(peer.ip(), *address);
             let is_own_number = |user: &[u8]| self.service.is_own_number(*address, user);
             self.recorder.take(
-                (&message, datagram.payload),
+                &message, datagram.payload,
                 hop,
                 seen.now,
                 Trust { is_known, is_own_number },

@@ -31,7 +31,7 @@ impl Engine {
     /// Decides what follows from a charge.
     pub(super) fn consequence(
         &mut self,
-        (path, source_port): (Path, u16),
+        path: Path, source_port: u16,
         detection: &Detection,
         seen: PacketContext,
     ) -> Consequence {
@@ -108,7 +108,7 @@ impl Engine {
                 (Path { victim, ..captured.path }, 0),
                 Detection::new(Rule::Volume, AttackKind::Register, false, 1),
             );
-            self.note(flow, (NoteKind::TooManyPhones, 0), (&detection, captured.seen), findings);
+            self.note(flow, (NoteKind::TooManyPhones, 0), &detection, captured.seen, findings);
         }
     }
 
@@ -189,7 +189,7 @@ impl Engine {
         let is_checked =
             kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
         let request = (self.branch(message), kind == AttackKind::Register || is_checked);
-        if !seen.is_tunnelled && self.partners.answered((path.source, path.victim), request, seen.now) {
+        if !seen.is_tunnelled && self.partners.answered(path.source, path.victim, request, seen.now) {
             self.report_partner(captured, findings);
         }
     }
@@ -204,7 +204,7 @@ impl Engine {
     pub(super) fn walk(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (kind, user, is_own): (AttackKind, u32, bool),
+        kind: AttackKind, user: u32, is_own: bool,
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, source_port, is_proven, seen, .. } = *captured;
@@ -215,7 +215,7 @@ impl Engine {
         if !is_exempted {
             return;
         }
-        let Some(walked) = self.walks.refused((path.source, source_port), path.victim, user, seen.now) else {
+        let Some(walked) = self.walks.refused(path.source, source_port, path.victim, user, seen.now) else {
             return;
         };
         let mut detection = Detection::new(Rule::Enumeration, kind, is_proven, walks::USERS);
@@ -252,7 +252,7 @@ impl Engine {
         if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }
-        self.protected.trunk_works((path.victim, path.victim_port), path.source, seen.now);
+        self.protected.trunk_works(path.victim, path.victim_port, path.source, seen.now);
         self.partners.reported(path.source, path.victim, seen.now);
         if !self.reports.note(
             Subject::of(path.victim),
@@ -294,7 +294,7 @@ impl Engine {
     ) {
         if self.prepared.policy.is_on_for(detection.rule, flow.0.victim) {
             let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
-            self.note(flow, about, (detection, seen), findings);
+            self.note(flow, about, detection, seen, findings);
         }
     }
 

@@ -39,7 +39,7 @@ impl Engine {
             return;
         }
         let detection = |count| Detection::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
-        self.count_violation((path, datagram.source_port), (count, limit, seen), detection, findings);
+        self.count_violation(path, datagram.source_port, (count, limit, seen), detection, findings);
     }
 
     /// Another protocol on a SIP port over TCP.
@@ -47,7 +47,7 @@ impl Engine {
     pub(super) fn not_sip(
         &mut self,
         (path, port): (Path, u16),
-        (line, is_proven): (&[u8], bool),
+        line: &[u8], is_proven: bool,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
@@ -63,7 +63,7 @@ impl Engine {
             line: Text::new(line),
             ..Detection::new(Rule::NotSip, AttackKind::Other, is_proven, count)
         };
-        self.count_violation((path, port), (Count::NotSip, limit, seen), detection, findings);
+        self.count_violation(path, port, (Count::NotSip, limit, seen), detection, findings);
     }
 
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
@@ -87,7 +87,7 @@ impl Engine {
             if let Some(count) = self.visibility.certificate_refused(victim) {
                 let detection = Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
                 let about = (NoteKind::CertificateRefused, 0);
-                self.note((path, port), about, (&detection, seen), findings);
+                self.note((path, port), about, &detection, seen, findings);
             }
             return;
         }
@@ -101,13 +101,13 @@ impl Engine {
         }
         let limit = self.prepared.policy.limits.tls_sessions;
         let detection = |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
-        self.count_violation((path, port), (Count::TlsSessions, limit, seen), detection, findings);
+        self.count_violation(path, port, (Count::TlsSessions, limit, seen), detection, findings);
     }
 
     /// Counts an offence of a source and charges the source if it reaches the limit.
     pub(super) fn count_violation(
         &mut self,
-        (path, port): (Path, u16),
+        path: Path, port: u16,
         (count, limit, seen): (Count, Limit, PacketContext),
         detection: impl FnOnce(u32) -> Detection,
         findings: &mut Vec<Finding>,
@@ -129,7 +129,7 @@ impl Engine {
             return;
         }
         let limits = &self.prepared.policy.limits;
-        match self.dns.seen((path.source, is_answer), datagram.payload, limits, seen.now) {
+        match self.dns.seen(path.source, is_answer, datagram.payload, limits, seen.now) {
             Flow::Usual => {}
             Flow::TooMuch => {
                 let detection = Detection::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);

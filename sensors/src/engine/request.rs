@@ -57,9 +57,9 @@ impl Engine {
         let first = first.as_ref().map(|first| (first, self.repeated_nonce(captured, first)));
         let parties = Parties::of(message);
         let is_new = self.count_source(path.source);
-        self.note_receiver(captured, (kind, parties.tag.is_none(), is_new), findings);
+        self.note_receiver(captured, kind, parties.tag.is_none(), is_new, findings);
         let attempt =
-            message.has_credentials().then(|| self.attempt(captured, (&parties, kind), first, others));
+            message.has_credentials().then(|| self.attempt(captured, &parties, kind, first, others));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
         let is_proven = captured.is_proven || is_echo;
         self.check_marks(&CapturedMessage { is_proven, ..*captured }, &parties, kind, findings);
@@ -77,7 +77,7 @@ impl Engine {
         });
         if let (AttackKind::Invite, Some(tag), false) = (kind, parties.tag, seen.is_tunnelled) {
             // The response will repeat this tag, which its sender has chosen or has shown already.
-            self.proofs.sent_tag(path.source, path.victim, (tag, TagOrigin::Predictable), seen.now);
+            self.proofs.sent_tag(path.source, path.victim, tag, TagOrigin::Predictable, seen.now);
         }
         match (attempt, parties.tag) {
             (Some(attempt), _) => self.credentials(captured, &parties, attempt, findings),
@@ -97,7 +97,7 @@ impl Engine {
     fn note_receiver(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (kind, is_outside_dialog, is_new): (AttackKind, bool, bool),
+        kind: AttackKind, is_outside_dialog: bool, is_new: bool,
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
@@ -114,7 +114,7 @@ impl Engine {
         if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
             let detection = Detection::new(Rule::Volume, kind, false, 0);
             let about = (NoteKind::VictimSilent, 0);
-            self.note((path, captured.source_port), about, (&detection, seen), findings);
+            self.note((path, captured.source_port), about, &detection, seen, findings);
         }
     }
 
@@ -164,7 +164,7 @@ impl Engine {
                 if may_be_monitoring && self.is_only_probing(captured, kind) {
                     detection.most = Sanction::Observe;
                 }
-                self.detect_quoting(captured, (detection, Some(agent)), findings);
+                self.detect_quoting(captured, detection, Some(agent), findings);
             }
             None if !fingerprints::is_tool(parties.sender_tag, message) => {}
             Some(Claim::Known(_)) | None => {
@@ -231,7 +231,7 @@ impl Engine {
         source.probe(kind, callee.victim, seen.now);
         let is_steady = source.has_called && kind == AttackKind::Options && source.is_steady();
         source.has_called &= !is_steady;
-        let is_within = is_within_rate(source, (limits, &self.protected), path, seen.now);
+        let is_within = is_within_rate(source, limits, &self.protected, path, seen.now);
         let is_for_nobody = asked.is_empty() || (kind == AttackKind::Options && asked == KEEPALIVE);
         if !is_for_nobody {
             let VictimState { has_responded: is_heard, is_down, is_registrar } = victim;
@@ -244,7 +244,7 @@ impl Engine {
         }
         if is_steady && self.protected.callers.checks_steadily(path.source, path.victim, seen.now) {
             self.protected.report_trunk(path.source, path.victim);
-            self.protected.trunk_works((path.source, captured.source_port), path.victim, seen.now);
+            self.protected.trunk_works(path.source, captured.source_port, path.victim, seen.now);
         }
         if !is_within {
             let detection = Detection::new(Rule::RequestRate, kind, captured.is_proven, limits.requests.burst);
@@ -322,11 +322,11 @@ impl Engine {
             self.protected.report_trunk(path.source, path.victim);
         }
         if origin == TagOrigin::Answered && self.protected.callers.has(path.source, path.victim, seen.now) {
-            self.protected.trunk_works((path.source, captured.source_port), path.victim, seen.now);
+            self.protected.trunk_works(path.source, captured.source_port, path.victim, seen.now);
         }
         self.judge_requests(captured, AttackKind::Invite, findings);
         let captured = &CapturedMessage { is_proven: true, ..*captured };
-        self.check_prefix_walk(captured, (asked, false), findings);
+        self.check_prefix_walk(captured, asked, false, findings);
         // A call to a busy user, or one with credentials, does not count.
         if origin == TagOrigin::Refused && was_unsuccessful && is_foreign(asked) && !self.has_relationship(path, seen)
         {
@@ -338,7 +338,7 @@ impl Engine {
     pub(super) fn check_prefix_walk(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (user, is_forbidden): (&[u8], bool),
+        user: &[u8], is_forbidden: bool,
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, is_proven, .. } = *captured;
@@ -347,7 +347,7 @@ impl Engine {
         let is_known = self.protected.has(path.source, path.victim, seen.now);
         let limit = Limit { count: if is_known { count.saturating_mul(2) } else { count }, within };
         if let Some(walked) =
-            self.prefix_walk.called(path.source, (user, is_proven, is_forbidden), limit, seen.now)
+            self.prefix_walk.called(path.source, user, is_proven, is_forbidden, limit, seen.now)
         {
             let detection = Detection::new(Rule::PrefixWalk, AttackKind::Invite, walked.is_proven, walked.prefixes);
             self.detect_in_message(captured, detection, findings);
@@ -365,7 +365,7 @@ impl Engine {
         }
         let detection = Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
         let about = (NoteKind::SpoofSuspected, detection.rule as u64);
-        self.note((path, captured.source_port), about, (&detection, seen), findings);
+        self.note((path, captured.source_port), about, &detection, seen, findings);
     }
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
@@ -404,7 +404,7 @@ impl Engine {
             }
             Some(TftpFinding::Unsuccessful { phones }) => {
                 let about = (NoteKind::RuleObserved, Rule::Tftp as u64);
-                self.note((path, port), about, (&detection(false, phones), seen), findings);
+                self.note((path, port), about, &detection(false, phones), seen, findings);
             }
         }
     }
@@ -419,7 +419,7 @@ pub(super) fn opens(message: &Message<'_>) -> bool {
 /// Counts a request without credentials or of an unknown dialog; false if there are too many.
 pub(super) fn is_within_rate(
     source: &mut Source,
-    (limits, protected): (&Limits, &Protected),
+    limits: &Limits, protected: &Protected,
     path: Path,
     now: Timestamp,
 ) -> bool {

@@ -107,7 +107,7 @@ impl Engine {
             engine.answer(captured, answer.status, findings);
         });
         let branch = message.branch().unwrap_or_default();
-        if let Some((request, offence)) = self.outgoing.answered((path, branch), answer, seen.now) {
+        if let Some((request, offence)) = self.outgoing.answered(path, branch, answer, seen.now) {
             self.suspect(captured, request, offence);
         }
     }
@@ -122,7 +122,7 @@ impl Engine {
         let user = self.name(user.or_else(|| Some(message.to()?.user())).unwrap_or_default());
         let agent = self.agents.id(message.user_agents.first());
         let request = Request { sender, kind, user, has_credentials: credentials.is_some(), agent };
-        if self.outgoing.asked((path, message.branch().unwrap_or_default()), request, seen.now) {
+        if self.outgoing.asked(path, message.branch().unwrap_or_default(), request, seen.now) {
             self.suspect(captured, request, OutgoingAttack::Scan);
         }
     }
@@ -150,15 +150,15 @@ impl Engine {
     pub(super) fn check_suspicions(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(due) = self.suspicions.pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now) {
             let Suspicion { sender, offence, flow: (path, port), detection, seen } = due;
-            let Some(count) = self.outgoing.confirm((sender, offence), path, now) else { continue };
+            let Some(count) = self.outgoing.confirm(sender, offence, path, now) else { continue };
             let detection = Detection { count, ..detection };
             if sender.origin == Origin::NicOnly {
                 let about = (NoteKind::SpoofSuspected, detection.rule as u64);
-                self.note((path, port), about, (&detection, seen), findings);
+                self.note((path, port), about, &detection, seen, findings);
             }
             self.statistics.attacks += 1;
             let flow = (Path { source: sender.address, ..path }, port);
-            findings.push(Finding::Attack(self.verdict(flow, detection, (Sanction::Observe, 0), seen)));
+            findings.push(Finding::Attack(self.verdict(flow, detection, Sanction::Observe, 0, seen)));
         }
     }
 }

@@ -37,7 +37,7 @@ impl Engine {
             || self.prepared.is_listed_for(peer.ip(), system.ip());
         let hop = Hop { at: seen.at, system, peer, is_sent, transport };
         let is_own_number = |user: &[u8]| self.service.is_own_number(system.ip(), user);
-        self.recorder.take((passage.message, bytes), hop, seen.now, Trust { is_known, is_own_number });
+        self.recorder.take(passage.message, bytes, hop, seen.now, Trust { is_known, is_own_number });
     }
 
     /// A provisional response is worth parsing only if a followed system sends or gets it.

@@ -80,8 +80,8 @@ impl Engine {
     #[inline(never)]
     pub(super) fn goes_on(
         &mut self,
-        (captured, next): (&CapturedMessage<'_, '_>, &Attempt),
-        (last, key, is_replaced): (Unanswered, u64, bool),
+        captured: &CapturedMessage<'_, '_>, next: &Attempt,
+        last: Unanswered, key: u64, is_replaced: bool,
         findings: &mut Vec<Finding>,
     ) {
         let (Unanswered { path, attempt, since }, seen) = (last, captured.seen);
@@ -100,7 +100,7 @@ impl Engine {
             if is_again && attempt.kind == AttackKind::Register { Ambiguity::None } else { Ambiguity::Unsaid };
         let rejected =
             Rejected { path, seen, attempt: &attempt, message: is_again.then_some(captured.message) };
-        self.auth_failure(&rejected, (attempt.strength(), ambiguity), findings);
+        self.auth_failure(&rejected, attempt.strength(), ambiguity, findings);
     }
 
     /// Whether the victim has answered others since, and without delay.
@@ -129,7 +129,7 @@ impl Engine {
         let seen = PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
         for Unanswered { path, attempt, .. } in overdue {
             let rejected = Rejected { path, seen, attempt: &attempt, message: None };
-            self.auth_failure(&rejected, (attempt.strength(), Ambiguity::Unsaid), findings);
+            self.auth_failure(&rejected, attempt.strength(), Ambiguity::Unsaid, findings);
         }
     }
 }

@@ -113,7 +113,7 @@ impl Engine {
 
     /// Ends the wait of a source that went on. Returns `seen` with the frame that reached the
     /// limit.
-    pub(super) fn stop_waiting(&mut self, (path, rule): (Path, Rule), seen: PacketContext) -> PacketContext {
+    pub(super) fn stop_waiting(&mut self, path: Path, rule: Rule, seen: PacketContext) -> PacketContext {
         let waiting = &mut self.waiting.for_success;
         let pending =
             waiting.iter().position(|pending| pending.is_about(path, rule)).and_then(|at| waiting.remove(at));

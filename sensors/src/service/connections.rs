@@ -81,7 +81,7 @@ impl Connections {
     /// taken, the older half of those without a phone goes too.
     pub(super) fn sweep(
         &mut self,
-        (before, now): (Timestamp, Timestamp),
+        before: Timestamp, now: Timestamp,
         capacity: usize,
         is_phone: impl Fn(SocketAddr) -> bool,
     ) {

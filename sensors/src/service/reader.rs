@@ -303,7 +303,7 @@ impl Reader {
             }
             (300.., b"REGISTER") => {
                 if let Some(request) = self.registers.remove(&key()) {
-                    self.note_not_registered(transit, (&request, status), is_known_source);
+                    self.note_not_registered(transit, &request, status, is_known_source);
                 }
                 return;
             }

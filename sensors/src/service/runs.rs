@@ -92,6 +92,6 @@ impl System {
             }
         }
         let places = Connections::capacity(self.phones.len(), is_roomy);
-        self.connections.sweep((used_before, now), places, |peer| self.phones.has_port(peer));
+        self.connections.sweep(used_before, now, places, |peer| self.phones.has_port(peer));
     }
 }

@@ -101,7 +101,7 @@ impl System {
 
     /// Takes in an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`: the
     /// host has places for connections to spare.
-    pub(super) fn ingest(&mut self, activity: Activity, (most, is_roomy): (usize, bool), now: Timestamp) {
+    pub(super) fn ingest(&mut self, activity: Activity, most: usize, is_roomy: bool, now: Timestamp) {
         let Activity { served_on, has_reported, peers, facts, connections, mut has_lost, .. } = activity;
         self.is_stopped &= !activity.has_sent;
         if activity.has_tls_client {

@@ -133,7 +133,7 @@ impl Tracker {
             let Some(system) = self.enter(activity.system) else { continue };
             held -= system.len();
             let before = system.connections.len();
-            system.ingest(activity, (MAX_HELD.saturating_sub(held), connections < MAX_CONNECTIONS), now);
+            system.ingest(activity, MAX_HELD.saturating_sub(held), connections < MAX_CONNECTIONS, now);
             held += system.len();
             let after = system.connections.len();
             connections = (connections + after).saturating_sub(before);

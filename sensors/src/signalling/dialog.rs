@@ -41,7 +41,7 @@ impl Dialog {
                 let inside = asserted.split(['<', '>']).nth(1).unwrap_or(&asserted);
                 dialog.asserted = number_in(inside.as_bytes());
                 let routes = Vec::from_iter(values(message, &["route"]));
-                dialog.for_peer = request(message, ("CANCEL", &line(uri), cseq), top_via(message), &routes);
+                dialog.for_peer = request(message, "CANCEL", &line(uri), cseq, top_via(message), &routes);
             }
             StartLine::Response { status: 200..300, .. } if !hop.is_sent => {
                 let recorded = Vec::from_iter(values(message, &["record-route"])).join(",");
@@ -53,10 +53,10 @@ impl Dialog {
                 routes.reverse();
                 let number = cseq.saturating_add(CSEQ_AHEAD).min(LAST_CSEQ);
                 dialog.for_peer =
-                    request(message, ("BYE", &contact, number), via(hop.system, message), &routes);
+                    request(message, "BYE", &contact, number, via(hop.system, message), &routes);
                 let target = format!("sip:{}", hop.system);
                 dialog.for_system =
-                    reversed(&request(message, ("BYE", &target, LAST_CSEQ), via(hop.peer, message), &[]));
+                    reversed(&request(message, "BYE", &target, LAST_CSEQ, via(hop.peer, message), &[]));
             }
             StartLine::Request { .. } => {}
             StartLine::Response { .. } => return None,
@@ -94,7 +94,7 @@ fn via(sender: SocketAddr, message: &Message<'_>) -> String {
 /// A request with the From, To and Call-ID of a message.
 fn request(
     message: &Message<'_>,
-    (method, uri, cseq): (&str, &str, u32),
+    method: &str, uri: &str, cseq: u32,
     via: String,
     routes: &[String],
 ) -> String {

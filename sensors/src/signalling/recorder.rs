@@ -106,7 +106,7 @@ impl Recorder {
     /// Takes a message of a followed system. `now` never runs backwards.
     pub(crate) fn take(
         &mut self,
-        (message, bytes): (&Message<'_>, &[u8]),
+        message: &Message<'_>, bytes: &[u8],
         hop: Hop,
         now: Timestamp,
         Trust { is_known, is_own_number }: Trust<impl Fn(&[u8]) -> bool>,
@@ -129,7 +129,7 @@ impl Recorder {
         let id =
             (pair, self.key.hash(Purpose::Service).bytes(message.call_id().unwrap_or_default()).finish());
         if !is_peer {
-            self.hold(id, (message, bytes), hop, now);
+            self.hold(id, message, bytes, hop, now);
             let is_refusal = hop.is_sent && cseq.method == b"INVITE" && Some(400) <= message.status();
             if is_refusal
                 && message.to().is_some_and(|to| is_own_number(to.user()))
@@ -141,12 +141,12 @@ impl Recorder {
             return;
         }
         self.release(id, now, false);
-        if self.spend(hop, (cseq.method, bytes), now) {
+        if self.spend(hop, cseq.method, bytes, now) {
             self.signals.extend(Signal::of(message, bytes, hop));
         }
     }
 
-    fn hold(&mut self, id: (Pair, u64), (message, bytes): (&Message<'_>, &[u8]), hop: Hop, now: Timestamp) {
+    fn hold(&mut self, id: (Pair, u64), message: &Message<'_>, bytes: &[u8], hop: Hop, now: Timestamp) {
         if !hop.is_sent && message.method() != Some(b"ACK") && self.held.get(&id).is_none() {
             self.held.insert(id, Held::default());
         }
@@ -175,7 +175,7 @@ impl Recorder {
     fn release(&mut self, id: (Pair, u64), now: Timestamp, is_unknown_source: bool) {
         for (hop, bytes) in self.held.remove(&id).into_iter().flat_map(|held| held.messages) {
             if let Some(signal) = Signal::read(&bytes, hop)
-                && self.spend(hop, (signal.method.as_bytes(), &bytes), now)
+                && self.spend(hop, signal.method.as_bytes(), &bytes, now)
             {
                 self.signals.push(Signal { is_unknown_source, ..signal });
             }
@@ -183,7 +183,7 @@ impl Recorder {
     }
 
     /// Whether the budget has room for a message.
-    fn spend(&mut self, hop: Hop, (method, bytes): (&[u8], &[u8]), now: Timestamp) -> bool {
+    fn spend(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
         if Duration::from_secs(1) <= now.since(self.second) || MAX_SYSTEMS <= self.spent.len() {
             (self.second, self.spent, self.spent_in_all) = (now, BTreeMap::new(), 0);
         }
@@ -225,7 +225,7 @@ mod tests {
     const WITH_NUMBER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 99)), 5060);
 
     /// Requests of a peer with the system's responses. All but the first have credentials.
-    fn exchange(recorder: &mut Recorder, (system, peer): (u8, u32), method: &str, statuses: &[u16]) {
+    fn exchange(recorder: &mut Recorder, system: u8, peer: u32, method: &str, statuses: &[u16]) {
         let (system, address) = (([10, 0, 0, system], 5060).into(), (peer.to_be_bytes(), 5060).into());
         for (cseq, status) in statuses.iter().enumerate() {
             let proof = if cseq == 0 { "" } else { "\r\nAuthorization: Digest username=\"1\"" };
@@ -237,7 +237,7 @@ mod tests {
                 );
                 let hop = Hop { at: NOW, system, peer: address, is_sent, transport: Transport::Udp };
                 let trust = Trust { is_known: false, is_own_number: |_: &[u8]| system == WITH_NUMBER };
-                recorder.take((&sip::parse(text.as_bytes()).unwrap(), text.as_bytes()), hop, NOW, trust);
+                recorder.take(&sip::parse(text.as_bytes()).unwrap(), text.as_bytes(), hop, NOW, trust);
             }
         }
     }
@@ -255,7 +255,7 @@ mod tests {
             ("REGISTER", &[403; 100], 24),
         ] {
             let mut recorder = Recorder::new(Key::new([1; 16]));
-            exchange(&mut recorder, (1, 7), method, statuses);
+            exchange(&mut recorder, 1, 7, method, statuses);
             assert_eq!(recorder.signals.len(), kept, "{method} {statuses:?}");
         }
     }
@@ -263,11 +263,11 @@ mod tests {
     #[test]
     fn a_few_refused_calls_to_an_own_number_are_kept_whatever_the_registrations_cost() {
         let mut recorder = Recorder::new(Key::new([1; 16]));
-        (100..300).for_each(|peer| exchange(&mut recorder, (99, peer), "REGISTER", &[403]));
+        (100..300).for_each(|peer| exchange(&mut recorder, 99, peer, "REGISTER", &[403]));
         recorder.drain(0);
-        exchange(&mut recorder, (99, 7), "INVITE", &[404; 100]);
+        exchange(&mut recorder, 99, 7, "INVITE", &[404; 100]);
         assert_eq!(recorder.drain(0).unwrap().signals.len(), 24);
-        (100..300).for_each(|peer| exchange(&mut recorder, (99, peer), "INVITE", &[401]));
+        (100..300).for_each(|peer| exchange(&mut recorder, 99, peer, "INVITE", &[401]));
         assert_eq!(recorder.drain(0).unwrap().signals.len(), 216);
     }
 
@@ -275,12 +275,12 @@ mod tests {
     fn floods_cost_another_system_nothing() {
         let mut recorder = Recorder::new(Key::new([1; 16]));
         for peer in 100..20_000 {
-            exchange(&mut recorder, (2 + (peer % 8) as u8, peer), "INVITE", &[200]);
-            exchange(&mut recorder, (1, peer), "INVITE", &[401, 403]);
+            exchange(&mut recorder, 2 + (peer % 8) as u8, peer, "INVITE", &[200]);
+            exchange(&mut recorder, 1, peer, "INVITE", &[401, 403]);
         }
         let flood = recorder.drain(0).unwrap();
         assert_eq!((flood.signals.len(), flood.skipped.len()), (BUDGET_IN_ALL, 8));
-        exchange(&mut recorder, (1, 7), "INVITE", &[401, 200]);
+        exchange(&mut recorder, 1, 7, "INVITE", &[401, 200]);
         assert_eq!(recorder.signals.len(), 4);
     }
 }

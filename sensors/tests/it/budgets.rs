@@ -35,17 +35,17 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
         ("by calls that get 403", |wire, _| ask("INVITE", 7_000, 31).attempt(wire, 403)),
         ("with a nonce count", |wire, number| {
             let nonce = ask("OPTIONS", 7_000, 31).gets(wire, 401);
-            ask("OPTIONS", 7_000, 31).signed(wire, ("pbx", &nonce, 1 + u32::from(number))).gets(wire, 401);
+            ask("OPTIONS", 7_000, 31).signed(wire, "pbx", &nonce, 1 + u32::from(number)).gets(wire, 401);
         }),
         ("behind another realm", |wire, _| {
             let nonce = ask("MESSAGE", 7_000, 31).gets(wire, 401);
             ask("MESSAGE", 7_000, 31)
-                .signed(wire, ("x", &nonce, 1))
-                .signed(wire, ("PBX", &nonce, 1))
+                .signed(wire, "x", &nonce, 1)
+                .signed(wire, "PBX", &nonce, 1)
                 .gets(wire, 401);
         }),
         ("with a nonce of his own", |wire, _| {
-            _ = ask("INVITE", 7_000, 31).signed(wire, ("pbx", "x", 1)).gets(wire, 401)
+            _ = ask("INVITE", 7_000, 31).signed(wire, "pbx", "x", 1).gets(wire, 401)
         }),
         ("with the response sent elsewhere", |wire, number| {
             let guess = ask("REGISTER", 7_000, 31).challenged(wire);
@@ -104,7 +104,7 @@ fn calls_that_the_system_has_tried_are_no_guesses() {
     let count = guesses(&mut line(), |wire, number| {
         let (call, branch) = (ask("INVITE", 7_000, 31).challenged(wire), 900_000 + u64::from(number));
         call.request(wire, branch);
-        wire.send(call.to, call.from, &call.text("SIP/2.0 100 Trying", branch, ("", &[])));
+        wire.send(call.to, call.from, &call.text("SIP/2.0 100 Trying", branch, "", &[]));
         if number % 2 == 0 {
             call.respond(wire, branch, 503);
         }
@@ -229,7 +229,7 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
         let wire = &mut wire;
         let guess = RequestSpec { realm: "other", ..ask("REGISTER", 7_000, 31) };
         let nonce = guess.gets(wire, 401);
-        let guess = guess.signed(wire, ("other", &nonce, 1));
+        let guess = guess.signed(wire, "other", &nonce, 1);
         let own = ask("REGISTER", 7_000, "trial").challenged(wire);
         let branch = 900_000 + number;
         guess.request(wire, branch);
@@ -247,7 +247,7 @@ fn proven_and_forgeable_guesses_together_are_reported_at_the_budget() {
     for number in 0..25 {
         assert_eq!(wire.verdicts.len(), 0, "{number}");
         from_new_ports(&mut wire, number);
-        ask("REGISTER", 20_000 + number, 31).signed(&mut wire, ("pbx", "x", 1)).gets(&mut wire, 401);
+        ask("REGISTER", 20_000 + number, 31).signed(&mut wire, "pbx", "x", 1).gets(&mut wire, 401);
     }
     assert_eq!((wire.verdicts.len(), dropped(&wire)), (1, Vec::new()));
 }
@@ -258,7 +258,7 @@ fn calls_that_need_no_password_make_no_account_work() {
     for user in 0..8 {
         let nonce = RequestSpec { called: "menu".to_owned(), ..ask("INVITE", 7_000, 31) }.gets(&mut wire, 401);
         let public = RequestSpec { called: "menu".to_owned(), ..ask("INVITE", 7_000, format!("guest{user}")) };
-        public.signed(&mut wire, ("pbx", &nonce, 1)).gets(&mut wire, 200);
+        public.signed(&mut wire, "pbx", &nonce, 1).gets(&mut wire, 200);
     }
     assert_eq!(guesses(&mut wire, from_new_ports), 10);
 }

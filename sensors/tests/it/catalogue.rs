@@ -36,12 +36,12 @@ pub(crate) fn refused_call(wire: &mut Wire, from: SocketAddrV4, user: &str, stat
     wire.send(from, PBX, &invite);
     let answer = Response::to(&sip::parse(&invite).unwrap(), status, "No").build();
     wire.send(PBX, from, &answer);
-    acknowledge(wire, from, (user, number), &answer);
+    acknowledge(wire, from, user, number, &answer);
     wire.wait(Duration::from_millis(100));
 }
 
 /// The ACK of a response to a call.
-pub(crate) fn acknowledge(wire: &mut Wire, from: SocketAddrV4, (user, number): (&str, u64), answer: &[u8]) {
+pub(crate) fn acknowledge(wire: &mut Wire, from: SocketAddrV4, user: &str, number: u64, answer: &[u8]) {
     let to = sip::parse(answer).unwrap().to().and_then(|to| to.tag()).map(<[u8]>::to_vec);
     let tag = String::from_utf8(to.expect("an answer has a tag")).unwrap();
     let ack = request("ACK", from, (PBX, user), number)

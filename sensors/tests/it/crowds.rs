@@ -23,7 +23,7 @@ fn systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
     systems
 }
 
-fn monitor(wire: &mut Wire, (method, status): (&'static str, u16), rounds: u32) {
+fn monitor(wire: &mut Wire, method: &'static str, status: u16, rounds: u32) {
     let systems = systems(wire);
     for _ in 0..rounds {
         systems.iter().for_each(|to| _ = RequestSpec { to: *to, ..ask(method, 7_000, "watch") }.gets(wire, status));
@@ -41,11 +41,11 @@ const CROWDS: [(&str, Scenario); 11] = [
     }),
     ("phones bring old nonces", |wire| {
         let nonces: Vec<String> =
-            phones(25).map(|phone| phone.signed(wire, ("pbx", "old", 7)).gets(wire, 401)).collect();
+            phones(25).map(|phone| phone.signed(wire, "pbx", "old", 7).gets(wire, 401)).collect();
         wire.idle(Duration::from_secs(2));
         phones(25)
             .zip(nonces)
-            .for_each(|(phone, nonce)| _ = phone.signed(wire, ("pbx", &nonce, 1)).gets(wire, 200));
+            .for_each(|(phone, nonce)| _ = phone.signed(wire, "pbx", &nonce, 1).gets(wire, 200));
     }),
     ("the first ten lines of a gateway are dead", |wire| {
         (0..10).for_each(|line| ask("REGISTER", 5060, line).attempt(wire, 401));
@@ -87,8 +87,8 @@ const CROWDS: [(&str, Scenario); 11] = [
         RequestSpec { headers: vec!["User-Agent: friendly-scanner".to_owned()], ..ask("OPTIONS", 5060, 100) }
             .gets(wire, 200);
     }),
-    ("monitoring asks four systems at once", |wire| monitor(wire, ("OPTIONS", 200), 7)),
-    ("monitoring asks them by REGISTER", |wire| monitor(wire, ("REGISTER", 401), 7)),
+    ("monitoring asks four systems at once", |wire| monitor(wire, "OPTIONS", 200, 7)),
+    ("monitoring asks them by REGISTER", |wire| monitor(wire, "REGISTER", 401, 7)),
 ];
 
 #[test]
@@ -114,7 +114,7 @@ fn first_failures_without_a_success_beside_them_are_charged_after_their_wait() {
 #[test]
 fn a_source_that_asks_several_systems_at_once_and_never_again_was_a_scan() {
     let mut wire = line();
-    monitor(&mut wire, ("OPTIONS", 200), 1);
+    monitor(&mut wire, "OPTIONS", 200, 1);
     assert_eq!(dropped(&wire), []);
     wire.idle(Duration::from_secs(600));
     assert_eq!(wire.verdicts.iter().map(|verdict| verdict.observed.rule).collect::<Vec<_>>(), [Rule::Sweep]);

@@ -15,21 +15,21 @@ fn call(iteration: u64) -> RequestSpec {
 }
 
 /// A refused call whose ACK has this tag.
-fn refused_with(wire: &mut Wire, iteration: u64, (asked, tag): (&str, &str)) {
+fn refused_with(wire: &mut Wire, iteration: u64, asked: &str, tag: &str) {
     let (call, tag) = (call(iteration), format!(";tag={tag}"));
-    wire.send(call.from, call.to, &call.text("INVITE sip:pbx SIP/2.0", iteration, (asked, &[])));
-    wire.send(call.to, call.from, &call.text("SIP/2.0 404 Not Found", iteration, (&tag, &[])));
-    wire.send(call.from, call.to, &call.text("ACK sip:pbx SIP/2.0", iteration, (&tag, &[])));
+    wire.send(call.from, call.to, &call.text("INVITE sip:pbx SIP/2.0", iteration, asked, &[]));
+    wire.send(call.to, call.from, &call.text("SIP/2.0 404 Not Found", iteration, &tag, &[]));
+    wire.send(call.from, call.to, &call.text("ACK sip:pbx SIP/2.0", iteration, &tag, &[]));
 }
 
 const FORGERIES: [(&str, Forgery); 5] = [
     ("the tag of a challenge", |wire, iteration| _ = call(iteration).gets(wire, 401)),
-    ("a tag that is the branch", |wire, iteration| refused_with(wire, iteration, ("", &format!("z9hG4bK{iteration:06}")))),
+    ("a tag that is the branch", |wire, iteration| refused_with(wire, iteration, "", &format!("z9hG4bK{iteration:06}"))),
     ("a tag of his own", |wire, iteration| {
-        refused_with(wire, iteration, (&format!(";tag=mine{iteration}"), &format!("mine{iteration}")))
+        refused_with(wire, iteration, &format!(";tag=mine{iteration}"), &format!("mine{iteration}"))
     }),
     ("invented nonces", |wire, iteration| {
-        _ = ask("REGISTER", 5060, iteration).signed(wire, ("pbx", "x", 1)).gets(wire, 401)
+        _ = ask("REGISTER", 5060, iteration).signed(wire, "pbx", "x", 1).gets(wire, 401)
     }),
     ("a nonce that was also sent to him", |wire, _| {
         let plain = ask("REGISTER", 5060, 31);
@@ -37,9 +37,9 @@ const FORGERIES: [(&str, Forgery); 5] = [
         let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\"")];
         RequestSpec { from: "192.0.2.1:6000".parse().unwrap(), ..plain.clone() }.gets(wire, 401);
         let diverted =
-            RequestSpec { via: ";maddr=192.0.2.99", ..plain.clone() }.text("SIP/2.0 401 No", 1, ("", &challenge));
+            RequestSpec { via: ";maddr=192.0.2.99", ..plain.clone() }.text("SIP/2.0 401 No", 1, "", &challenge);
         wire.send(plain.to, "192.0.2.99:5060".parse().unwrap(), &diverted);
-        plain.signed(wire, ("pbx", &nonce, 1)).gets(wire, 401);
+        plain.signed(wire, "pbx", &nonce, 1).gets(wire, 401);
     }),
 ];
 

@@ -18,7 +18,7 @@ pub(crate) fn answered_call(wire: &mut Wire, from: SocketAddrV4, user: &str) {
     wire.send(from, PBX, &invite);
     let answer = Response::to(&sip::parse(&invite).unwrap(), 200, "OK").build();
     wire.send(PBX, from, &answer);
-    acknowledge(wire, from, (user, number), &answer);
+    acknowledge(wire, from, user, number, &answer);
 }
 
 /// A call with credentials. It fails, and the response comes twice.
@@ -31,7 +31,7 @@ fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
         .header("Proxy-Authenticate", format!("Digest realm=\"pbx.example.net\", nonce=\"{nonce}\""))
         .build();
     wire.send(PBX, caller.at, &challenge);
-    acknowledge(wire, caller.at, (user, number), &challenge);
+    acknowledge(wire, caller.at, user, number, &challenge);
     let number = wire.fresh();
     let signed = request("INVITE", caller.at, (PBX, user), number)
         .header("To", format!("<sip:{user}@{}>", PBX.ip()))
@@ -41,7 +41,7 @@ fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
     let answer = Response::to(&sip::parse(&signed).unwrap(), status, "No").build();
     for _ in 0..2 {
         wire.send(PBX, caller.at, &answer);
-        acknowledge(wire, caller.at, (user, number), &answer);
+        acknowledge(wire, caller.at, user, number, &answer);
         wire.wait(Duration::from_millis(500));
     }
 }

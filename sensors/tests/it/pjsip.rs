@@ -55,7 +55,7 @@ pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> Reque
 
 impl RequestSpec {
     /// The same with credentials.
-    pub(crate) fn signed(mut self, wire: &mut Wire, (realm, nonce, count): (&str, &str, u32)) -> Self {
+    pub(crate) fn signed(mut self, wire: &mut Wire, realm: &str, nonce: &str, count: u32) -> Self {
         let (user, response) = (&self.user, wire.fresh());
         self.headers.push(format!(
             "Authorization: Digest username=\"{user}\", realm=\"{realm}\", nonce=\"{nonce}\", \
@@ -64,7 +64,7 @@ impl RequestSpec {
         self
     }
 
-    pub(crate) fn text(&self, first_line: &str, number: u64, (tag, more): (&str, &[String])) -> Vec<u8> {
+    pub(crate) fn text(&self, first_line: &str, number: u64, tag: &str, more: &[String]) -> Vec<u8> {
         let Self { from, method, user, host, via, .. } = self;
         let called = if self.called.is_empty() { user } else { &self.called };
         let method = if first_line.starts_with("ACK") { "ACK" } else { method };
@@ -80,7 +80,7 @@ impl RequestSpec {
     /// Sends the request with the branch of this number.
     pub(crate) fn request(&self, wire: &mut Wire, number: u64) {
         let first_line = format!("{} sip:{}@{} SIP/2.0", self.method, self.called, self.host);
-        wire.send(self.from, self.to, &self.text(&first_line, number, ("", &self.headers)));
+        wire.send(self.from, self.to, &self.text(&first_line, number, "", &self.headers));
         wire.wait(Duration::from_millis(2));
     }
 
@@ -95,10 +95,10 @@ impl RequestSpec {
         wire.send(
             self.to,
             self.from,
-            &self.text(&format!("SIP/2.0 {status} Response"), number, (&tag, more)),
+            &self.text(&format!("SIP/2.0 {status} Response"), number, &tag, more),
         );
         if self.method == "INVITE" {
-            wire.send(self.from, self.to, &self.text("ACK sip:pbx.example.net SIP/2.0", number, (&tag, &[])));
+            wire.send(self.from, self.to, &self.text("ACK sip:pbx.example.net SIP/2.0", number, &tag, &[]));
         }
         wire.wait(Duration::from_millis(2));
         nonce
@@ -114,7 +114,7 @@ impl RequestSpec {
     /// The request with credentials for the challenge that it gets without them.
     pub(crate) fn challenged(&self, wire: &mut Wire) -> Self {
         let nonce = self.gets(wire, 401);
-        self.clone().signed(wire, (self.realm, &nonce, 1))
+        self.clone().signed(wire, self.realm, &nonce, 1)
     }
 
     /// A challenge, credentials, and this response.

@@ -133,14 +133,14 @@ fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_one
 }
 
 fn with_old_nonce(wire: &mut Wire, place: u16) -> RequestSpec {
-    ask("REGISTER", 3_000 + place, 100 + place).signed(wire, ("pbx", &format!("old{place}"), 7))
+    ask("REGISTER", 3_000 + place, 100 + place).signed(wire, "pbx", &format!("old{place}"), 7)
 }
 
 /// All phones renew with an old nonce before the first one answers its challenge.
 fn renew_at_once(wire: &mut Wire, phones: u16) {
     let nonces = Vec::from_iter((0..phones).map(|place| with_old_nonce(wire, place).gets(wire, 401)));
     for (place, nonce) in (0..).zip(nonces) {
-        ask("REGISTER", 3_000 + place, 100 + place).signed(wire, ("pbx", &nonce, 1)).gets(wire, 200);
+        ask("REGISTER", 3_000 + place, 100 + place).signed(wire, "pbx", &nonce, 1).gets(wire, 200);
     }
 }
 
@@ -177,7 +177,7 @@ fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip()
         let number = wire.fresh();
         let challenge = format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
         guess.request(wire, number);
-        wire.send(PBX, guess.from, &guess.text("SIP/2.0 401 Unauthorized", number, ("", &[challenge])));
+        wire.send(PBX, guess.from, &guess.text("SIP/2.0 401 Unauthorized", number, "", &[challenge]));
     });
     assert_eq!(at_asterisk, 30, "Asterisk would have told an honest phone that its nonce is stale");
 }
@@ -190,7 +190,7 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
         let borrowed = RequestSpec { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
         let nonce = if is_borrowed { &borrowed } else { "expired" };
         turns_until_drop(&mut wire, |wire, iteration| {
-            ask("REGISTER", 3_000 + iteration, 100 + iteration).signed(wire, ("pbx", nonce, 1)).gets(wire, 401);
+            ask("REGISTER", 3_000 + iteration, 100 + iteration).signed(wire, "pbx", nonce, 1).gets(wire, 401);
         })
     };
     assert_eq!(guesses(true), 61);
@@ -231,15 +231,15 @@ impl Connection {
         let nonce = format!("nonce-{}", wire.fresh());
         let length = "Content-Length: 0".to_owned();
         let plain = RequestSpec { headers: vec![length.clone()], ..self.register.clone() };
-        let signed = plain.clone().signed(wire, ("pbx", &nonce, 1));
+        let signed = plain.clone().signed(wire, "pbx", &nonce, 1);
         let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\""), length];
         for (request, status) in [(plain, 401), (signed, status)] {
             let number = wire.fresh();
-            self.send(wire, ACK, &request.text("REGISTER sip:pbx SIP/2.0", number, ("", &request.headers)));
+            self.send(wire, ACK, &request.text("REGISTER sip:pbx SIP/2.0", number, "", &request.headers));
             self.receive(
                 wire,
                 ACK,
-                &request.text(&format!("SIP/2.0 {status} Response"), number, ("", &challenge)),
+                &request.text(&format!("SIP/2.0 {status} Response"), number, "", &challenge),
             );
         }
     }
@@ -393,7 +393,7 @@ fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_r
             let plain = call("31", format!("0044163296{iteration:04}"));
             let signed = plain.challenged(&mut wire);
             let request = if has_credentials { signed } else { plain };
-            let text = request.text("INVITE sip:pbx SIP/2.0", 900_000 + iteration, ("", &request.headers));
+            let text = request.text("INVITE sip:pbx SIP/2.0", 900_000 + iteration, "", &request.headers);
             let mut first = ipv4(request.from, PBX, &[&text[..], &[b'a'; 1_500]].concat());
             first.truncate(1_500);
             first[2..4].copy_from_slice(&1_500_u16.to_be_bytes());

@@ -58,7 +58,7 @@ fn guess(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
 }
 
 /// Sends OPTIONS for a user, which get a response if there is a status.
-fn options(wire: &mut Wire, (from, to): (SocketAddrV4, SocketAddrV4), user: &str, status: Option<u16>) {
+fn options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, status: Option<u16>) {
     let request = first("OPTIONS", from, (to, user), wire.fresh());
     wire.send(from, to, &request);
     wire.wait(Duration::from_millis(5));
@@ -127,7 +127,7 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
     );
 
     let mut carrier = wire();
-    options(&mut carrier, (PBX, sip_at(ATTACKER)), "ping", Some(200));
+    options(&mut carrier, PBX, sip_at(ATTACKER), "ping", Some(200));
     (0..50).for_each(|number| refused_call(&mut carrier, sip_at(ATTACKER), &format!("5550{number}"), 404));
     assert_eq!(verdicts(&mut carrier), []);
     assert!(carrier.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
@@ -153,8 +153,8 @@ fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
 
     let (mut walker, mut scanner) = (wire(), wire());
     for number in 0..=u8::MAX {
-        options(&mut walker, (sip_at(ATTACKER), CARRIER), &number.to_string(), Some(404));
-        options(&mut scanner, (sip_at(ATTACKER), sip_at([192, 0, 2, number])), "100", None);
+        options(&mut walker, sip_at(ATTACKER), CARRIER, &number.to_string(), Some(404));
+        options(&mut scanner, sip_at(ATTACKER), sip_at([192, 0, 2, number]), "100", None);
     }
     for (mut wire, rule) in [(walker, Rule::Enumeration), (scanner, Rule::Sweep)] {
         let found: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.2, seen.3, seen.4)).collect();
@@ -200,7 +200,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
             wire.nics.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
         }
         register_at(&mut wire, &phone(UNKNOWN_SOURCE, 5060, "100"), PBX, PASSWORD);
-        options(&mut wire, (sip_at(UNKNOWN_SOURCE), decoy), "100", None);
+        options(&mut wire, sip_at(UNKNOWN_SOURCE), decoy, "100", None);
         guess(&mut wire, UNKNOWN_SOURCE, OWN, 100);
         let blamed: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
         // The card shows which server has relayed or forged the guesses.
@@ -242,7 +242,7 @@ fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_ha
 #[test]
 fn the_partner_of_one_server_is_a_unknown_source_at_another() {
     let mut wire = wire();
-    options(&mut wire, (sip_at(ATTACKER), sip_at(UNKNOWN_SOURCE)), "100", Some(200));
+    options(&mut wire, sip_at(ATTACKER), sip_at(UNKNOWN_SOURCE), "100", Some(200));
     assert!(wire.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
     guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
     assert!(is_blocked(&wire));

@@ -303,7 +303,7 @@ impl Site {
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
-        Some(expected_transfer(state, host, (sent.task, sent.epoch_token.server)).is_some_and(|wanted| wanted == *sent))
+        Some(expected_transfer(state, host, sent.task, sent.epoch_token.server).is_some_and(|wanted| wanted == *sent))
     }
 
     fn snapshot(

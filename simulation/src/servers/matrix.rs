@@ -129,7 +129,7 @@ fn run<'a>(
         let steps = task(&plain, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
-            let Some(doer) = reach(&mut plain, id, (step, moment))? else { continue };
+            let Some(doer) = reach(&mut plain, id, step, moment)? else { continue };
             for interference in interferences(task(&plain, id)?, doer) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
@@ -326,7 +326,7 @@ fn replica_without_base(plain: &mut PlainCluster, server: ServerId) -> Result<Re
 
 /// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
-fn reach(plain: &mut PlainCluster, id: TaskId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
+fn reach(plain: &mut PlainCluster, id: TaskId, step: Step, moment: Moment) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
         let doer = plain.site.shells.iter().find(|(_, shell)| shell.moment(&name) == Some(moment));

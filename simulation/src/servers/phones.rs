@@ -121,7 +121,7 @@ impl Engine {
     fn hear(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<AgentAction> {
         let mut acts = Vec::new();
         let held = self.held();
-        self.agent.hear((network, frame), &held, now, &mut acts);
+        self.agent.hear(network, frame, &held, now, &mut acts);
         acts
     }
 

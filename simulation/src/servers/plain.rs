@@ -368,7 +368,7 @@ impl PlainCluster {
         };
         self.tail.drain(..self.tail.len().saturating_sub(TAIL));
         self.tail.push_back((self.now, host, Rc::new(events.clone())));
-        let envelope = command.envelope(events, (model, now), &mut Salt::default);
+        let envelope = command.envelope(events, model, now, &mut Salt::default);
         self.site.fold(model.applied().next(), &envelope)?;
         self.states.push(Rc::new(self.state().clone()));
         Ok(None)

@@ -262,12 +262,12 @@ impl Site {
     }
 
     /// The promises of the standbys that a host reaches.
-    fn promises(&mut self, host: HostId, (seconds, asked): (u32, Promised), context: &StepContext<'_>) -> Promised {
+    fn promises(&mut self, host: HostId, seconds: u32, asked: Promised, context: &StepContext<'_>) -> Promised {
         let promise = |(standby, servers)| {
             let compute = context.states.get(&standby).filter(|_| !context.cut.contains(&(host, standby)))?;
             let at = HostContext { compute, lease_seconds: 0, now: context.now };
             let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
-            Some((standby, reconciler.promise(at, (host, seconds), servers)))
+            Some((standby, reconciler.promise(at, host, seconds, servers)))
         };
         asked.into_iter().filter_map(promise).collect()
     }
@@ -289,7 +289,7 @@ impl Site {
             }
             Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
             Effect::AskStandbys(seconds, asked) => {
-                reconciler.leases.promised(*at, &self.promises(*host, (seconds, asked), context), effects);
+                reconciler.leases.promised(*at, &self.promises(*host, seconds, asked, context), effects);
             }
             Effect::Confirm => {
                 shell.confirming = Some(at.now);

@@ -317,14 +317,14 @@ impl World {
     }
 
     /// A message arrives at a host's transport.
-    pub(super) fn arrives(&mut self, (from, to): (HostId, HostId), message: PeerMessage) {
-        if self.takes(to, (from, &message)) {
+    pub(super) fn arrives(&mut self, from: HostId, to: HostId, message: PeerMessage) {
+        if self.takes(to, from, &message) {
             self.offer(to, Input::Peer { from, message });
         }
     }
 
     /// Whether a host's transport accepts a message. A removed sender is informed.
-    fn takes(&mut self, to: HostId, (from, message): (HostId, &PeerMessage)) -> bool {
+    fn takes(&mut self, to: HostId, from: HostId, message: &PeerMessage) -> bool {
         let Some(host) = self.hosts.get(&to) else { return false };
         if host.speaks_with(from) {
             return true;

@@ -77,7 +77,7 @@ pub(super) fn compare(
         return Ok(Comparison::TableDiffers);
     }
     let counted = script::counters().all(|name| counters.contains(name));
-    if counted && chain_fits(chains.first(), layout, (coverage, links)) && rules_fit(&rules, layout, coverage)
+    if counted && chain_fits(chains.first(), layout, coverage, links) && rules_fit(&rules, layout, coverage)
     {
         Ok(Comparison::Intact)
     } else {
@@ -145,7 +145,7 @@ fn sets_fit(held: &[parse::HeldSet]) -> bool {
 fn chain_fits(
     held: Option<&parse::HeldChain>,
     layout: &Layout,
-    (coverage, links): (&Coverage, &[Link]),
+    coverage: &Coverage, links: &[Link],
 ) -> bool {
     let Some(held) = held else {
         return hooks_nowhere(layout, coverage);

@@ -365,7 +365,7 @@ impl Kernel {
             }
             Change::BlockPort { address, port, lasts } => {
                 let single = Single::new(address.to_canonical(), port);
-                self.plan_timed(List::PortBlocks, (address.to_canonical(), single), lasts, batch);
+                self.plan_timed(List::PortBlocks, address.to_canonical(), single, lasts, batch);
             }
             Change::BlockPair { pair, lasts } => self.plan_pair(pair, lasts, batch),
             Change::UnblockPair(pair) => batch.unblock_pair(pair),
@@ -392,7 +392,7 @@ impl Kernel {
         if self.provisional.remove(&address).is_some() {
             batch.edit(self.list_for(List::Provisional, address), address, Intent::Absent);
         }
-        self.plan_timed(list, (address, Single::new(address, 0)), lasts, batch);
+        self.plan_timed(list, address, Single::new(address, 0), lasts, batch);
     }
 
     /// Removes every port of an address that the kernel may hold, or that an earlier change of the
@@ -410,7 +410,7 @@ impl Kernel {
         let address = address.to_canonical();
         let lasts = lasts.min(PROVISIONAL_LONGEST);
         let single = Single::new(address, 0);
-        if self.plan_timed(List::Provisional, (address, single), lasts, batch) == Granted::Yes
+        if self.plan_timed(List::Provisional, address, single, lasts, batch) == Granted::Yes
             && self.provisional.len() < PROVISIONAL_SIZE as usize
         {
             self.provisional.insert(address, now.after(lasts));
@@ -428,7 +428,7 @@ impl Kernel {
     fn plan_timed(
         &self,
         list: List,
-        (address, single): (IpAddr, Single),
+        address: IpAddr, single: Single,
         lasts: Duration,
         batch: &mut Batch,
     ) -> Granted {
@@ -464,7 +464,7 @@ impl Kernel {
         let sets = wanted.map(|(list, wanted)| (SetId::new(list, family), wanted));
         for (set, wanted) in sets.into_iter().filter(|(set, _)| SetId::ALL.contains(set)) {
             let table_ref = inspect::table_ref(&self.layout);
-            plan_ranges((&mut self.netlink, table_ref), set, wanted, edits)?;
+            plan_ranges(&mut self.netlink, table_ref, set, wanted, edits)?;
         }
         Ok(())
     }
@@ -579,7 +579,7 @@ impl Tally {
 
 /// Compares an interval set with what is wanted of it.
 fn plan_ranges(
-    (netlink, table_ref): (&mut Netlink, TableRef<'_>),
+    netlink: &mut Netlink, table_ref: TableRef<'_>,
     set: SetId,
     wanted: &Ranges,
     edits: &mut Vec<Edit>,

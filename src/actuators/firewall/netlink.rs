@@ -160,7 +160,7 @@ impl Netlink {
         let first = self.begin_batch();
         for (set, step, addresses) in steps {
             let sequence = self.next_sequence();
-            self.request.addresses(table_ref, (*set, *step), addresses, sequence);
+            self.request.addresses(table_ref, *set, *step, addresses, sequence);
         }
         self.end_batch()?;
         self.verdict(first, steps.len())

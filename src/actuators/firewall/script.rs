@@ -110,7 +110,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
         if set.list == List::BlockedNets {
             rules.extend(pass_other_ports(layout.traffic()));
         }
-        rules.extend(rule(*set, (&sip, &block)).or_else(|| rule_at_systems(*set, &at_systems)));
+        rules.extend(rule(*set, &sip, &block).or_else(|| rule_at_systems(*set, &at_systems)));
         if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional) {
             let source = format!("{} saddr @{} fib daddr type != local", protocol(set.family), set.name());
             rules.push(Rule {
@@ -136,7 +136,7 @@ fn pass_other_ports(Traffic { sip_ports, block_ports, system_ports, .. }: &Traff
     })
 }
 
-fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
+fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
     let name = set.name();
     let protocol = protocol(set.family);
     let pair = format!("{protocol} saddr . {protocol} daddr");
@@ -420,7 +420,7 @@ impl Script {
         for list in [List::AllowedNets, List::SystemPorts, List::AroundPhones] {
             let set = SetId::new(list, Family::V4);
             if let Some(Rule { comment, statement }) =
-                rule(set, ("", "")).or_else(|| rule_at_systems(set, &at_systems))
+                rule(set, "", "").or_else(|| rule_at_systems(set, &at_systems))
             {
                 self.line(format_args!("add rule {chain} {statement} comment \"{comment}\""));
             }

@@ -240,7 +240,7 @@ impl Encoder {
     pub(super) fn addresses(
         &mut self,
         table_ref: TableRef<'_>,
-        (set, step): (SetId, Step),
+        set: SetId, step: Step,
         addresses: &[u128],
         sequence: u32,
     ) {

@@ -121,13 +121,13 @@ impl Cluster {
 
     /// Returns whether the command has made an entry.
     fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) -> anyhow::Result<bool> {
-        self.submit_as(Caller::SYSTEM, (host, id), body)
+        self.submit_as(Caller::SYSTEM, host, id, body)
     }
 
     fn submit_as(
         &mut self,
         by: Caller,
-        (host, id): (HostId, CommandId),
+        host: HostId, id: CommandId,
         body: CommandBody,
     ) -> anyhow::Result<bool> {
         let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
@@ -136,7 +136,7 @@ impl Cluster {
             Decision::Events(events) if !events.is_empty() => events,
             Decision::Events(_) | Decision::AlreadyApplied { .. } => return Ok(false),
         };
-        let envelope = command.envelope(events, (&self.model, self.now), &mut || {
+        let envelope = command.envelope(events, &self.model, self.now, &mut || {
             if self.has_expiry { Salt::new(draw(&mut self.draws)) } else { Salt::default() }
         });
         self.model.evolve(self.model.applied().next(), &envelope);
@@ -226,7 +226,7 @@ impl Cluster {
             let (by, id) = (Actor::Administrator(Text::new(b"ana")), CommandId::new(draw(&mut self.draws)));
             let block =
                 CommandBody::BlockAddress { source: source(23), seconds: Some(3_600), note: Text::default() };
-            self.submit_as(by.into(), (FIRST, id), block)?;
+            self.submit_as(by.into(), FIRST, id, block)?;
         }
         self.work()
     }

@@ -73,7 +73,7 @@ fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
         let command = command(number, at);
         let decided = decide::decide(&model, &command, at).context("decide an observation")?;
         let Decision::Events(decided) = decided else { continue };
-        let envelope = command.envelope(decided, (&model, at), &mut || Salt::new([0x5a; 16]));
+        let envelope = command.envelope(decided, &model, at, &mut || Salt::new([0x5a; 16]));
         model.evolve(LogIndex::new(u64::from(number)), &envelope);
         made += envelope.events.len();
         log.push((envelope.encode()?, envelope.events.len()));

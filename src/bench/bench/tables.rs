@@ -279,16 +279,16 @@ impl Crowd {
 
     /// Opens a connection and sends nothing.
     fn connect(&mut self, number: u32) {
-        self.segment((address(34, number), PBX), (1, 0, SYN), b"");
+        self.segment(address(34, number), PBX, 1, 0, SYN, b"");
     }
 
     /// Opens a connection to the TLS port, and sends the first byte.
     fn connect_for_tls(&mut self, number: u32) {
         let source = address(60, number);
         self.tcp_port = SIP + 1;
-        self.segment((source, PBX), (1, 0, SYN), b"");
-        self.segment((PBX, source), (1, 2, SYN | ACK), b"");
-        self.segment((source, PBX), (2, 2, ACK), &[0x16]);
+        self.segment(source, PBX, 1, 0, SYN, b"");
+        self.segment(PBX, source, 1, 2, SYN | ACK, b"");
+        self.segment(source, PBX, 2, 2, ACK, &[0x16]);
         self.tcp_port = SIP;
     }
 
@@ -303,12 +303,12 @@ impl Crowd {
         let _ = write!(text, "X: {}", "x".repeat(padding)); // Writing to a String cannot fail.
         let sent = u32::try_from(text.len()).unwrap_or(u32::MAX);
         if is_acknowledged {
-            self.segment((source, PBX), (1, 0, SYN), b"");
-            self.segment((PBX, source), (1, 2, SYN | ACK), b"");
+            self.segment(source, PBX, 1, 0, SYN, b"");
+            self.segment(PBX, source, 1, 2, SYN | ACK, b"");
         }
-        self.segment((source, PBX), (2, 2, ACK), text.as_bytes());
+        self.segment(source, PBX, 2, 2, ACK, text.as_bytes());
         if is_acknowledged {
-            self.segment((PBX, source), (2, 2 + sent, ACK), b"");
+            self.segment(PBX, source, 2, 2 + sent, ACK, b"");
         }
     }
 
@@ -380,8 +380,8 @@ impl Crowd {
     /// acknowledgement, flags (RFC 9293, 3.1).
     fn segment(
         &mut self,
-        (source, target): (Ipv4Addr, Ipv4Addr),
-        (sequence, ack, flags): (u32, u32, u8),
+        source: Ipv4Addr, target: Ipv4Addr,
+        sequence: u32, ack: u32, flags: u8,
         data: &[u8],
     ) {
         let ports = if target == PBX { (40_000, self.tcp_port) } else { (self.tcp_port, 40_000) };

@@ -54,15 +54,15 @@ impl Traffic {
         for customer in customers {
             let calls = Calls { talk: TALK, pause: PAUSE, loss_percent: customer.loss_percent };
             let office = Arc::clone(offices.entry(customer.name).or_default());
-            threads.push(start_office(topology, (customer, Some(calls)), office, stop)?);
+            threads.push(start_office(topology, customer, Some(calls), office, stop)?);
         }
         if customers.is_empty() {
-            threads.push(start_office(topology, (&BANK, None), Arc::default(), stop)?);
+            threads.push(start_office(topology, &BANK, None, Arc::default(), stop)?);
         }
         topology.add_sources(DemoNamespace::Attacker, &ATTACKERS)?;
         let server = customers.first().map(DemoCustomer::sip);
         for (order, number) in (1..).zip(ATTACKERS) {
-            threads.push(start_attacker(topology, server, (order, number), stop)?);
+            threads.push(start_attacker(topology, server, order, number, stop)?);
         }
         Ok(Self { threads, offices })
     }
@@ -100,7 +100,7 @@ fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &S
 
 fn start_office(
     topology: &Topology,
-    (customer, calls): (&DemoCustomer, Option<Calls>),
+    customer: &DemoCustomer, calls: Option<Calls>,
     office: Arc<OnceLock<Office>>,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
@@ -129,7 +129,7 @@ fn start_office(
 fn start_attacker(
     topology: &Topology,
     server: Option<SocketAddr>,
-    (order, number): (u32, u8),
+    order: u32, number: u8,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
     let targets: Vec<SocketAddr> =
@@ -140,7 +140,7 @@ fn start_attacker(
         let mut pause = BETWEEN * order;
         while !stop.wait(pause) {
             for target in &targets {
-                report(attack(number, source, (*target, &targets), &stop));
+                report(attack(number, source, *target, &targets, &stop));
             }
             pause = RETURN_AFTER;
         }
@@ -150,7 +150,7 @@ fn start_attacker(
 fn attack(
     number: u8,
     source: IpAddr,
-    (target, targets): (SocketAddr, &[SocketAddr]),
+    target: SocketAddr, targets: &[SocketAddr],
     stop: &Stop,
 ) -> Result<AttackStats, AttackError> {
     let attack = AttackOptions {

@@ -52,7 +52,7 @@ impl Ledger {
                     former.get(id).filter(|before| before.first == counts.first).copied().unwrap_or_default();
                 let span = (time(counts.first.max(before.last)), time(counts.last));
                 let leg_index =
-                    (before.packets < counts.packets).then(|| self.leg_index_of(&ports, (id, is_inbound), span));
+                    (before.packets < counts.packets).then(|| self.leg_index_of(&ports, id, is_inbound, span));
                 let leg = leg_index.flatten().and_then(|leg_index| self.leg(leg_index, span.1)).filter(|leg| {
                     !is_inbound
                         || leg.is_peer(id.source)
@@ -78,7 +78,7 @@ impl Ledger {
             let below = |end: SocketAddr| SocketAddr::new(end.ip(), end.port().wrapping_sub(1));
             let ways =
                 [*id, StreamId { source: below(id.source), destination: below(id.destination), ..*id }];
-            let leg_index = ways.iter().find_map(|way| self.leg_index_of(ports, (way, is_inbound), (at, at)));
+            let leg_index = ways.iter().find_map(|way| self.leg_index_of(ports, way, is_inbound, (at, at)));
             let Some(leg) = leg_index.and_then(|leg_index| self.leg(leg_index, at)) else { continue };
             if !is_inbound {
                 leg.leg_audio.reports.sent(head);
@@ -113,7 +113,7 @@ impl Ledger {
     fn leg_index_of(
         &self,
         Ports(ports, addresses): &Ports<'_>,
-        (id, is_inbound): (&StreamId, bool),
+        id: &StreamId, is_inbound: bool,
         (from, until): (Timestamp, Timestamp),
     ) -> Option<LegIndex> {
         let (own, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
@@ -192,7 +192,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
             silence.map(|state| if state == AudioState::Missing && !is_owed { AudioState::Quiet } else { state });
         let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
         leg.leg_audio.end_leaving(
-            (span, silence),
+            span, silence,
             source.map(|(leg_index, _, degradation)| (*leg_index, *degradation)),
             leg.is_phone,
         );

@@ -371,7 +371,7 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
             &host,
             arguments.witness,
             &arguments.own_addresses,
-            (arguments.via, &read_token(arguments)?),
+            arguments.via, &read_token(arguments)?,
             folder,
         )
     };
@@ -394,7 +394,7 @@ pub fn enrol(
     host: &NewHost,
     is_witness: bool,
     own_addresses: &[IpAddr],
-    (via, token): (SocketAddr, &JoinToken),
+    via: SocketAddr, token: &JoinToken,
     folder: &Path,
 ) -> Result<Provisioned, Failure> {
     let (name, own_addresses) = (host.name.clone(), own_addresses.to_vec());

@@ -364,7 +364,7 @@ fn toll_fraud_settings_of(
     if mode.is_none() && always_call.is_none() {
         return get(host, &path);
     }
-    crate::requests::edit(host, &path, ("PUT", &path), |before: TollSettings| {
+    crate::requests::edit(host, &path, "PUT", &path, |before: TollSettings| {
         Ok(PutTollSettings {
             mode: mode.as_deref().map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
             always_call: always_call.as_deref().map_or(before.always_call, members),

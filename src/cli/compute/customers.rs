@@ -194,7 +194,7 @@ fn require_settled(changed: &CustomerChanged, wanted: &str) -> Result<(), Failur
 }
 
 /// An empty customer goes at once. Without a terminal and without `is_sure`, another is refused.
-pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Result<(), Failure> {
+pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
     let shown = match get::<CustomerQuotas>(host, &path) {
         Err(refusal @ Failure::Refused(_)) if is_purged => {

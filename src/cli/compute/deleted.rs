@@ -60,7 +60,7 @@ pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Fa
 
 pub(super) fn delete_server(
     ServerWaitArguments { server: NameArguments { name, host }, wait }: &ServerWaitArguments,
-    (is_sure, is_purged): (bool, bool),
+    is_sure: bool, is_purged: bool,
 ) -> Result<(), Failure> {
     let mut path = resource_path("vps", name);
     if is_purged || (!is_sure && std::io::stdin().is_terminal()) {

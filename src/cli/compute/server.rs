@@ -506,7 +506,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::History(arguments) => metrics::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
-        Command::Remove { yes, purge, target } => deleted::delete_server(target, (*yes, *purge)),
+        Command::Remove { yes, purge, target } => deleted::delete_server(target, *yes, *purge),
         Command::Undelete { new, target } => deleted::undelete_server(target, new.as_ref()),
         Command::Archives(command) => archives::run(command),
         Command::Switch(command) => switch::run(command),
@@ -710,7 +710,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let read_path = format!("{path}?usage=false");
     let _: serde::de::IgnoredAny =
-        crate::requests::edit(host, &read_path, ("PATCH", &path), |present| settings_form(set, present))?;
+        crate::requests::edit(host, &read_path, "PATCH", &path, |present| settings_form(set, present))?;
     let is_for_engine = [
         changes.memory.is_some(),
         changes.cpus.is_some(),

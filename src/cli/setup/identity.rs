@@ -161,7 +161,7 @@ fn accept(
 ) -> Result<(), Failure> {
     let mut last = String::new();
     for token in tokens {
-        match enrol(host, is_witness, &[], (*via, token), folder) {
+        match enrol(host, is_witness, &[], *via, token, folder) {
             Err(Failure::Refused(reason)) if reason.starts_with("token: ") => last = reason,
             ended => return ended.map(drop),
         }
@@ -186,7 +186,7 @@ fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failur
     let mut usual = String::new();
     for _ in 0..MAX_TRIES {
         let via = ask("Address of any host of the cluster", &usual, answers::address)?;
-        match enrol(&host, is_witness, &[], (via, &ask_for_token()?), folder) {
+        match enrol(&host, is_witness, &[], via, &ask_for_token()?, folder) {
             Ok(_) => return Ok(()),
             // The cluster has admitted the host, so another try would leave a dead member.
             Err(failure) if folder.exists() => return Err(failure),

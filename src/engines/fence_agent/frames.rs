@@ -59,7 +59,7 @@ pub(super) fn capture_filter(own: Mac) -> String {
 }
 
 impl Wire<'_> {
-    fn signature(&self, (kind, host): (u8, u64), server: &[u8; 16], epoch: u64) -> [u8; 8] {
+    fn signature(&self, kind: u8, host: u64, server: &[u8; 16], epoch: u64) -> [u8; 8] {
         let mut hasher = SipHasher24::new_with_key(&self.key.0);
         hasher.write(
             &[&u64::from(kind).to_le_bytes(), &host.to_le_bytes(), &server[..], &epoch.to_le_bytes()]
@@ -84,20 +84,20 @@ impl Wire<'_> {
             Frame::Has(..) => Vec::new(),
             Frame::WhoHas(address, to) => self.question(*address, *to, [0; 4]),
             Frame::WhoServes(address, to) => self.question(*address, Some(*to), MAGIC),
-            Frame::Doubt(host) => vec![self.notice((DOUBT, *host), &[self.beacon()])],
+            Frame::Doubt(host) => vec![self.notice(DOUBT, *host, &[self.beacon()])],
             Frame::Reply { doubters, reaches_gateway } => {
                 let kind = if *reaches_gateway { REPLY_WITH_GATEWAY } else { REPLY };
                 let (_, network) = self.beacon();
                 let entry = |host: &HostId| (ServerId::new(u128::from(host.get()).to_le_bytes()), network);
                 let entries = Vec::from_iter(doubters.iter().map(entry));
-                entries.chunks(MAX_ENTRIES).map(|some| self.notice((kind, HostId::default()), some)).collect()
+                entries.chunks(MAX_ENTRIES).map(|some| self.notice(kind, HostId::default(), some)).collect()
             }
             Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
             Frame::NoticeKind(NoticeKind::Beacon, host, _) => {
-                vec![self.notice((NoticeKind::Beacon as u8, *host), &[self.beacon()])]
+                vec![self.notice(NoticeKind::Beacon as u8, *host, &[self.beacon()])]
             }
             Frame::NoticeKind(kind, host, servers) => {
-                servers.chunks(MAX_ENTRIES).map(|some| self.notice((*kind as u8, *host), some)).collect()
+                servers.chunks(MAX_ENTRIES).map(|some| self.notice(*kind as u8, *host, some)).collect()
             }
         }
     }
@@ -110,10 +110,10 @@ impl Wire<'_> {
         Vec::from_iter(Question { sender: self.mac, from, address, to, mark }.frame())
     }
 
-    fn notice(&self, (kind, host): (u8, HostId), servers: &[(ServerId, Epoch)]) -> Vec<u8> {
+    fn notice(&self, kind: u8, host: HostId, servers: &[(ServerId, Epoch)]) -> Vec<u8> {
         let host = host.get();
         let entry = |(server, epoch): &(ServerId, Epoch)| {
-            let signature = self.signature((kind, host), &server.get(), epoch.get());
+            let signature = self.signature(kind, host, &server.get(), epoch.get());
             [&server.get()[..], &epoch.get().to_le_bytes(), &signature].concat()
         };
         let entries = Vec::from_iter(servers.iter().flat_map(entry));
@@ -155,7 +155,7 @@ impl Wire<'_> {
             let (server, rest) = entry.split_first_chunk::<16>()?;
             let (epoch, signature) = rest.split_first_chunk::<8>()?;
             let epoch = u64::from_le_bytes(*epoch);
-            (*signature == self.signature((*kind, host), server, epoch))
+            (*signature == self.signature(*kind, host, server, epoch))
                 .then(|| (ServerId::new(*server), Epoch::new(epoch)))
         };
         let entries = entries.chunks_exact(ENTRY_BYTES).take(usize::from(*count).min(MAX_ENTRIES));

@@ -196,7 +196,7 @@ impl State {
             if classifier
                 .is_none_or(|classifier| classifier.set_gateway(network_number(&network.name), key, source).is_ok())
             {
-                self.agent.hear((&network.name, &frame), &self.held, now, acts);
+                self.agent.hear(&network.name, &frame, &self.held, now, acts);
             }
         }
     }

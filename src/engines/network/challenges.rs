@@ -43,7 +43,7 @@ impl Responder {
     /// are those on which a neighbour's request would pass.
     pub(crate) fn begin(
         table: &str,
-        (addresses, bridges): (Vec<IpNet>, &[String]),
+        addresses: Vec<IpNet>, bridges: &[String],
         answers: Vec<String>,
     ) -> Result<Self, Problem> {
         let mut links = netlink::links().failed_to("list the host's interfaces")?;

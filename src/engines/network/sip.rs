@@ -12,7 +12,7 @@ const RESPONSE_START: &[u8; 8] = b"SIP/2.0 ";
 const MAX_NAME_CHARACTERS: usize = 80;
 
 /// An OPTIONS request for the server itself, without a user. `id` names its transaction.
-fn options_request((from, to): (SocketAddr, SocketAddr), transport: &str, id: &str) -> String {
+fn options_request(from: SocketAddr, to: SocketAddr, transport: &str, id: &str) -> String {
     format!(
         "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/{transport} {from};branch=z9hG4bK{id}{transport};rport\r\n\
          Max-Forwards: 70\r\nFrom: <sip:palisade@{from}>;tag={id}\r\nTo: <sip:{to}>\r\n\

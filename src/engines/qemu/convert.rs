@@ -117,7 +117,7 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
 /// Makes the disk of a draft from the one with this name and format that an archive or a backup has
 /// put there. Refuses one that is larger than `disk_bytes`.
 pub(crate) fn in_draft(
-    (name, format): (&str, &str),
+    name: &str, format: &str,
     draft: &Path,
     disk_bytes: Option<u64>,
     context: &CallContext,

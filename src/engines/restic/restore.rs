@@ -44,7 +44,7 @@ impl Repository<'_> {
         take_top_files(draft, is_container)?;
         if !is_container {
             identity::inherit(draft, backup.stored.manifest.id)?;
-            return convert::in_draft((DISK, "qcow2"), draft, None, self.context);
+            return convert::in_draft(DISK, "qcow2", draft, None, self.context);
         }
         // The only owner outside the container that the sandbox can give a file is the host's root.
         let (mut find, unknown) = (program::command("find"), (FIRST_ID + UNKNOWN_ID).to_string());

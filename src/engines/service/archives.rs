@@ -42,12 +42,12 @@ impl Service {
     pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
         match request {
             ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
-            ArchiveSession::Import(pool, epoch_token) => self.import((&pool, None), epoch_token, ArchiveContents::Export, session),
+            ArchiveSession::Import(pool, epoch_token) => self.import(&pool, None, epoch_token, ArchiveContents::Export, session),
             ArchiveSession::ImportWithin(pool, epoch_token, bytes) => {
-                self.import((&pool, Some(bytes)), epoch_token, ArchiveContents::Export, session)
+                self.import(&pool, Some(bytes), epoch_token, ArchiveContents::Export, session)
             }
             ArchiveSession::MoveIn(pool, epoch_token, bytes) => {
-                self.import((&pool, bytes), epoch_token, ArchiveContents::Root, session)
+                self.import(&pool, bytes, epoch_token, ArchiveContents::Root, session)
             }
             ArchiveSession::List(server) => self.list_files(server, session),
             ArchiveSession::Pass { server, has_changes, disk_bytes } => {

@@ -51,7 +51,7 @@ impl Service {
                 ended
             }
             PoolChange::Replace { old, new } => {
-                let ended = self.pools.replace_disk(name, (&old, &new), context);
+                let ended = self.pools.replace_disk(name, &old, &new, context);
                 self.check_disks_soon(name);
                 ended
             }

@@ -87,7 +87,7 @@ impl Service {
         let mut responder = {
             let mut orders = held(&ORDERS);
             orders.insert(table.clone(), began);
-            Responder::begin(&table, (server_dir.0, &server_dir.1), answers)?
+            Responder::begin(&table, server_dir.0, &server_dir.1, answers)?
         };
         let outcome = session.accept();
         while outcome.is_ok()

@@ -38,15 +38,15 @@ pub(super) fn reject_as_overloaded(stream: &UnixStream) {
 pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
     let result = match read_request(&mut reader) {
-        Ok(Request::Execute(engine_request)) => execute_request(service, (engine_request, Priority::Usual), reader.get_ref()),
+        Ok(Request::Execute(engine_request)) => execute_request(service, engine_request, Priority::Usual, reader.get_ref()),
         Ok(Request::BackgroundExecute(engine_request)) => {
-            execute_request(service, (engine_request, Priority::Background), reader.get_ref())
+            execute_request(service, engine_request, Priority::Background, reader.get_ref())
         }
         Ok(Request::Stream(side, transfer)) => {
-            return serve_stream(service, reader, (side, &transfer), Priority::Usual);
+            return serve_stream(service, reader, side, &transfer, Priority::Usual);
         }
         Ok(Request::BackgroundStream(side, transfer)) => {
-            return serve_stream(service, reader, (side, &transfer), Priority::Background);
+            return serve_stream(service, reader, side, &transfer, Priority::Background);
         }
         Ok(Request::Session(request)) => return super::session::serve(service, reader.into_inner(), request),
         Err(error) => Err(invalid(format!("{UNKNOWN_REQUEST}: {error}"))),
@@ -57,7 +57,7 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
 fn serve_stream(
     service: &Service,
     reader: BufReader<UnixStream>,
-    (side, transfer): (Side, &TransferRequest),
+    side: Side, transfer: &TransferRequest,
     priority: Priority,
 ) {
     let is_spare = priority == Priority::Background && side == Side::Target;
@@ -67,7 +67,7 @@ fn serve_stream(
         check_epoch: &|epoch_token| service.epochs.admit_stream(epoch_token),
     };
     // The client sends nothing before it has an answer, so no buffered bytes are lost.
-    streams::serve(reader.into_inner(), (side, transfer), &service.pools, options);
+    streams::serve(reader.into_inner(), side, transfer, &service.pools, options);
 }
 
 fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
@@ -81,7 +81,7 @@ fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
 /// Runs the request on a thread of its own, and cancels it if the client hangs up.
 fn execute_request(
     service: &Arc<Service>,
-    (engine_request, priority): (EngineRequest, Priority),
+    engine_request: EngineRequest, priority: Priority,
     stream: &UnixStream,
 ) -> Result<EngineResponse, Problem> {
     let latest = Arc::new(Mutex::new(None));

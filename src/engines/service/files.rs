@@ -73,7 +73,7 @@ impl Service {
     /// Sends a file or a folder of a backup. `fetch` restores the path into an empty draft.
     pub(super) fn download_fetched(
         &self,
-        (pool, file): (&str, &GuestPath),
+        pool: &str, file: &GuestPath,
         session: &Session,
         fetch: impl FnOnce(&Path, &Path, &CallContext) -> Result<(), Problem>,
     ) -> Result<(), Problem> {

@@ -68,13 +68,13 @@ impl Service {
                 (EngineKind::Qemu, _) if self.require_lease(server).is_err() => {}
                 (_, HealthProbe::Sip { nic: Some(nic), port }) if nic.bridge.is_some() => {
                     nics.insert(number, nic.clone());
-                    let target = self.target_or_ask_later((server, run), (nic, port), slot);
+                    let target = self.target_or_ask_later(server, run, nic, port, slot);
                     by_sip.extend(target.map(|target| (number, target)));
                 }
                 (EngineKind::Lxc, HealthProbe::Sip { nic, port }) => {
                     by_sip.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
                 }
-                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command((server, run), line, slot),
+                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command(server, run, line, slot),
                 (EngineKind::Lxc, HealthProbe::Gateway(nic)) => self.ask_gateway(server, run, nic, slot),
                 (EngineKind::Qemu, HealthProbe::Gateway(nic)) => self.ask_gateway_of_machine(server, nic, slot),
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
@@ -109,8 +109,8 @@ impl Service {
     /// which waits for the link first.
     fn target_or_ask_later(
         self: &Arc<Self>,
-        (server, run): (ServerId, &LiveRun),
-        (nic, port): (NicConfig, u16),
+        server: ServerId, run: &LiveRun,
+        nic: NicConfig, port: u16,
         (number, replies): (usize, Replies),
     ) -> Option<Target> {
         let link = self.private_links.of(server, run.engine, run.id, &nic);
@@ -205,7 +205,7 @@ impl Service {
 
     fn ask_by_command(
         self: &Arc<Self>,
-        (server, run): (ServerId, &LiveRun),
+        server: ServerId, run: &LiveRun,
         line: String,
         (number, replies): (usize, Replies),
     ) {

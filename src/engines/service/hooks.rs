@@ -69,7 +69,7 @@ impl Service {
             .open(server_dir.folder.join(HOOK_STARTED_MARKER))
             .failed_to("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
-        let before = self.run_hook(server_dir, container, (HOOK, &["before".to_owned()]), context);
+        let before = self.run_hook(server_dir, container, HOOK, &["before".to_owned()], context);
         let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
         let after = self.run_due_hook(server_dir);
         taken.and(after)
@@ -81,7 +81,7 @@ impl Service {
             return Ok(());
         }
         let run = |container| {
-            self.run_hook(server_dir, container, (HOOK, &["after".to_owned()]), &CallContext::default())
+            self.run_hook(server_dir, container, HOOK, &["after".to_owned()], &CallContext::default())
         };
         let ended = container_with_hook(server_dir).map(run).transpose();
         let marker = server_dir.folder.join(HOOK_STARTED_MARKER);
@@ -93,7 +93,7 @@ impl Service {
         &self,
         server_dir: &ServerDir,
         container: RunningContainer,
-        (Hook { name, path }, arguments): (Hook, &[String]),
+        Hook { name, path }: Hook, arguments: &[String],
         context: &CallContext,
     ) -> Result<HookOutput, Problem> {
         let seconds =

@@ -40,7 +40,7 @@ impl Service {
             }
             RepositoryRequest::Restore { epoch_token, pool, point, has_new_owner } => {
                 let setup = GuestSetup { has_new_owner, ..GuestSetup::default() };
-                self.restore(&repository, (epoch_token, &pool), (point, &setup), context)?;
+                self.restore(&repository, epoch_token, &pool, point, &setup, context)?;
                 Ok(EngineResponse::Done)
             }
             RepositoryRequest::Find { pool, point, .. } => {
@@ -52,7 +52,7 @@ impl Service {
                     let draft = store.draft(epoch_token.server, None, context)?;
                     repository.restore(&backup, &draft).map(|()| draft)
                 };
-                self.replace_volume_by((epoch_token, &pool, point), find, fetch, context)
+                self.replace_volume_by(epoch_token, &pool, point, find, fetch, context)
                     .map(|()| EngineResponse::Done)
             }
         }
@@ -67,7 +67,7 @@ impl Service {
         let directory = &self.server_dirs.directory;
         match request {
             RepositorySession::Download(pool, file, point) => {
-                self.download_fetched((&pool, &file), session, |draft, path, context| {
+                self.download_fetched(&pool, &file, session, |draft, path, context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     repository.restore_path(&self.backup_for(&repository, point, &pool)?, draft, path)
                 })
@@ -96,8 +96,8 @@ impl Service {
     fn restore(
         &self,
         repository: &Repository<'_>,
-        (epoch_token, pool): (EpochToken, &str),
-        (point, setup): (RecoveryPointId, &GuestSetup),
+        epoch_token: EpochToken, pool: &str,
+        point: RecoveryPointId, setup: &GuestSetup,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let draft = || {
@@ -113,7 +113,7 @@ impl Service {
             reader: self.user,
             cache: &self.server_dirs.directory.join(folder::CACHE),
         };
-        self.make_volume((epoch_token, pool), &draft, &source, context)
+        self.make_volume(epoch_token, pool, &draft, &source, context)
     }
 
     /// Finds a backup that is to replace a volume. It needs room beside the snapshot of the old data.

@@ -81,7 +81,7 @@ impl Service {
                 let (cache, password) = (&self.server_dirs.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
                 let draft = || self.make_draft(epoch_token.server, &pool, &source, context);
-                self.make_volume((epoch_token, &pool), &draft, &source, context)?;
+                self.make_volume(epoch_token, &pool, &draft, &source, context)?;
                 self.describe_new_volume(epoch_token.server, contents, context)
             }
             EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
@@ -153,7 +153,7 @@ impl Service {
     /// Makes a server's volume from the draft that `draft` begins, unless this epoch has made it.
     pub(super) fn make_volume(
         &self,
-        (epoch_token, pool): (EpochToken, &str),
+        epoch_token: EpochToken, pool: &str,
         draft: &dyn Fn() -> Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
@@ -175,13 +175,13 @@ impl Service {
             )));
         }
         self.epochs.record_volumes(epoch_token, Some(pool), present.map(|(pool, _)| pool))?;
-        self.with_space(pool, context, || self.fill_and_finish_volume((epoch_token, pool), draft(), source, context))
+        self.with_space(pool, context, || self.fill_and_finish_volume(epoch_token, pool, draft(), source, context))
     }
 
     /// Makes a server's volume. After a failure no draft is left.
     fn fill_and_finish_volume(
         &self,
-        (epoch_token, pool): (EpochToken, &str),
+        epoch_token: EpochToken, pool: &str,
         draft: Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,

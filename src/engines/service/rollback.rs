@@ -35,14 +35,14 @@ impl Service {
             })
         };
         let copy = |store: &dyn VolumeStore, ()| store.draft(server, Some((server, point)), context);
-        self.replace_volume_by((epoch_token, pool, point), check, copy, context)
+        self.replace_volume_by(epoch_token, pool, point, check, copy, context)
     }
 
     /// Replaces a volume by the data of `point`. `check` runs while the old volume is still there.
     /// `draft` gets its result, and returns the folder with the new data.
     pub(super) fn replace_volume_by<T>(
         &self,
-        (epoch_token, pool, point): (EpochToken, &str, RecoveryPointId),
+        epoch_token: EpochToken, pool: &str, point: RecoveryPointId,
         check: impl FnOnce() -> Result<T, Problem>,
         draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
         context: &CallContext,
@@ -77,7 +77,7 @@ impl Service {
         self.epochs.record_volume(epoch_token, Some(pool))?;
         self.meters.forget(server);
         let made = draft(store.as_ref(), checked)
-            .and_then(|folder| self.finish_replacement(epoch_token, store.as_ref(), (point, &folder), context));
+            .and_then(|folder| self.finish_replacement(epoch_token, store.as_ref(), point, &folder, context));
         made.inspect_err(|_| {
             if let Err(problem) = store.wipe(server) {
                 tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
@@ -91,7 +91,7 @@ impl Service {
         &self,
         epoch_token: EpochToken,
         store: &dyn VolumeStore,
-        (point, draft): (RecoveryPointId, &Path),
+        point: RecoveryPointId, draft: &Path,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = VolumeSource {

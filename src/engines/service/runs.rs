@@ -243,7 +243,7 @@ impl Runs {
         let mut watched = epoll::add(&self.ends, &pidfd, epoll::EventData::new_u64(id.into()), once)
             .failed_to("watch a process");
         if watched.is_ok() && engine == EngineKind::Qemu {
-            let follower = machines::follow(Arc::clone(self), server_dir.clone(), (guest, run));
+            let follower = machines::follow(Arc::clone(self), server_dir.clone(), guest, run);
             watched = follower.map(|follower| self.edit(server_dir.server, |entry| entry.follower = Some(follower)));
         }
         if let Err(problem) = watched {
@@ -265,7 +265,7 @@ impl Runs {
                 .unwrap_or((ExitCause::Unknown, Vec::new())),
         };
         let ended = ended.unwrap_or_else(since_boot);
-        if held(&self.oom_kills).explains((id, &server_dir.name), cause, ended) {
+        if held(&self.oom_kills).explains(id, &server_dir.name, cause, ended) {
             cause = ExitCause::OutOfMemory;
         }
         let is_asked_for = self.edit(server_dir.server, |entry| {

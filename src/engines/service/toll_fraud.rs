@@ -50,7 +50,7 @@ impl Service {
         for arguments in runs.into_iter().flatten() {
             let Some(container) = HOOK.container(&server_dir) else { break };
             outcome = outcome
-                .and(self.run_hook(&server_dir, container, (HOOK, &arguments), &CallContext::default()).map(drop));
+                .and(self.run_hook(&server_dir, container, HOOK, &arguments, &CallContext::default()).map(drop));
         }
         outcome
     }

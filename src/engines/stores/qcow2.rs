@@ -87,8 +87,8 @@ impl Qcow2 {
     /// Has the engine copy the volume's disk into the snapshot that is being made in `folder`.
     fn copy_disk(
         &self,
-        (server, guid): (ServerId, Guid),
-        (disk, folder): (&Path, &Path),
+        server: ServerId, guid: Guid,
+        disk: &Path, folder: &Path,
         copy: CopyDisk<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -113,7 +113,7 @@ impl Qcow2 {
             let extend = || {
                 let length = fs::metadata(&target)?.len();
                 fs::rename(&target, layers::begin(&files)?)?;
-                Disk::open(&base.join(FILES_DIR))?.extend(&files, (&changes, length), context)
+                Disk::open(&base.join(FILES_DIR))?.extend(&files, &changes, length, context)
             };
             match extend() {
                 Err(_) if !base.exists() => earlier.retain(|snapshot| snapshot.guid != since),
@@ -222,7 +222,7 @@ impl VolumeStore for Qcow2 {
             copy_small_files(&volume, &target, context)?;
             match copy {
                 _ if !disk.exists() => {}
-                Some(copy) => self.copy_disk((server, guid), (&disk, folder), copy, context)?,
+                Some(copy) => self.copy_disk(server, guid, &disk, folder, copy, context)?,
                 None => {
                     self.check_space(&disk, None, context)?;
                     convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;

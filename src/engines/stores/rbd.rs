@@ -79,7 +79,7 @@ impl SharedPool {
     /// location. A pool that is there gets the new monitors and key.
     pub(super) fn make(
         folder: &Path,
-        (access, key): (&CephPool, &Password),
+        access: &CephPool, key: &Password,
         admit: impl FnOnce(&str) -> Result<(), Problem>,
     ) -> Result<String, Problem> {
         let trial = folder.with_extension("trial");

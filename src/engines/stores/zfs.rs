@@ -597,7 +597,7 @@ impl VolumeStore for Zfs {
             let Some(mark) = family.find_point(point) else { return Ok(()) };
             // A held snapshot is not renamed, since the program that holds it releases it by its
             // name. Nor is an image in use, since zfs-fuse would unmount its servers' volumes.
-            if mark.is_held || self.is_image_in_use((server, point), mark)? {
+            if mark.is_held || self.is_image_in_use(server, point, mark)? {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
             match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, dropped_label(mark.guid))]) {

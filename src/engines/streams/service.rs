@@ -60,7 +60,7 @@ pub(super) struct HostConnection {
 /// Serves a transfer whose request was read.
 pub(crate) fn serve(
     socket: UnixStream,
-    (side, request): (Side, &TransferRequest),
+    side: Side, request: &TransferRequest,
     pools: &Pools,
     options: TransferOptions<'_>,
 ) {

@@ -164,7 +164,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a span's events, and each entry's record behind them.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
-        log.each((span, EventFilter::Permanent), |split, (index, mut envelope)| {
+        log.each(span, EventFilter::Permanent, |split, (index, mut envelope)| {
             let lines = EventLine::all(split, self.audience, |_| true)?;
             for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
                 match line {

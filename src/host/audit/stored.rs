@@ -107,7 +107,7 @@ impl<D: Disk> StoredLog<'_, D> {
         mut take: impl FnMut(LogIndex, Envelope),
     ) -> anyhow::Result<()> {
         Span::all(self, LogIndex::new(1), self.last).iter().try_for_each(|span| {
-            self.each((span, EventFilter::Kinds(is_wanted)), |_, (index, envelope)| {
+            self.each(span, EventFilter::Kinds(is_wanted), |_, (index, envelope)| {
                 take(index, envelope);
                 Ok(())
             })
@@ -122,7 +122,7 @@ impl<D: Disk> StoredLog<'_, D> {
     /// The entries of a span, with only their events that never expire.
     pub fn permanent(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each((span, EventFilter::Kinds(|_| true)), |_, (index, mut envelope)| {
+        self.each(span, EventFilter::Kinds(|_| true), |_, (index, mut envelope)| {
             envelope.events.retain(|recorded| !matches!(recorded.event, log_format::event::Event::Erased(_)));
             entries.push((index, envelope));
             Ok(())
@@ -133,7 +133,7 @@ impl<D: Disk> StoredLog<'_, D> {
     /// Passes on the entries of a span that have wished events, as bytes and decoded.
     pub(super) fn each(
         &self,
-        (span, event_filter): (&Span<'_>, EventFilter),
+        span: &Span<'_>, event_filter: EventFilter,
         mut take: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let mut pass = |mut split: Split| {
@@ -190,7 +190,7 @@ impl<D: Disk> Log for StoredLog<'_, D> {
 
     fn read(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each((span, EventFilter::Records), |_, entry| {
+        self.each(span, EventFilter::Records, |_, entry| {
             entries.push(entry);
             Ok(())
         })?;

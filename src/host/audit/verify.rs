@@ -211,7 +211,7 @@ impl<'a> Reader<'a> {
             Line::End { chapters, events } => self.take_end(chapters, events),
             _ if self.digest.is_none() => Err("a line follows the digest"),
             Line::Export { format, cluster, class, from, until } => {
-                self.begin(format, (cluster, class), LogIndex::new(from), LogIndex::new(until))
+                self.begin(format, cluster, class, LogIndex::new(from), LogIndex::new(until))
             }
             Line::Event(event) => self.take_event(&event),
             Line::Record(record) => self.take_record(record),
@@ -221,7 +221,7 @@ impl<'a> Reader<'a> {
             Line::Erased { chapter } => self.take_erased(chapter),
             Line::Expired { height, root } => self.take_expired(height, &root),
             Line::Witness { chapter, host, key, signature } => {
-                self.take_witness((chapter, host), &key, &signature)
+                self.take_witness(chapter, host, &key, &signature)
             }
             Line::Unsealed { after, .. } if self.entries.is_none() || after != self.verified.sealed => {
                 Err("the unsealed part does not follow the last seal: a chapter is missing")
@@ -236,7 +236,7 @@ impl<'a> Reader<'a> {
     fn begin(
         &mut self,
         format: u32,
-        (cluster, class): (String, String),
+        cluster: String, class: String,
         from: LogIndex,
         until: LogIndex,
     ) -> Result<(), &'static str> {
@@ -377,7 +377,7 @@ impl<'a> Reader<'a> {
 
     fn take_witness(
         &mut self,
-        (chapter, host): (u64, u64),
+        chapter: u64, host: u64,
         key: &str,
         signature: &str,
     ) -> Result<(), &'static str> {

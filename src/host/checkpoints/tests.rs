@@ -26,7 +26,7 @@ fn folded(blocks: u32) -> Folded {
         let at = Timestamp::from_seconds(1_000);
         let command = Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body };
         let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
-        let envelope = command.envelope(events, (&folded.model, at), &mut Salt::default);
+        let envelope = command.envelope(events, &folded.model, at, &mut Salt::default);
         folded.fold(folded.model.applied().next(), &envelope);
     }
     folded

@@ -180,10 +180,10 @@ impl NewDataDirectory<'_> {
         self.leave_to_chapters(&mut wal, found)?;
         // A chapter that was cut and not sealed yet is sealed from its entries.
         let cut = self.replayed.model.chapters().last_cut().map_or(LogIndex::default(), |(_, last)| last);
-        copy_entries(old, &mut wal, (found, cut))?;
+        copy_entries(old, &mut wal, found, cut)?;
         self.seal_what_is_cut(&wal)?;
         self.leave_to_chapters(&mut wal, found)?;
-        copy_entries(old, &mut wal, (found, found.last.index))?;
+        copy_entries(old, &mut wal, found, found.last.index)?;
         let said = self.append_recovery(&mut wal, found)?;
         self.save_older_state(&wal)?;
         drop(wal);
@@ -301,14 +301,14 @@ impl NewDataDirectory<'_> {
         let order = Event::Membership(MembershipEvent::ClusterForced(forced));
         let events = std::iter::once(order).chain(removed).collect();
         let first = LogPosition { term, index: last.next() };
-        let mut entries = vec![replayed::entry((first, host), self.replayed.model.last_accepted_at(), events)?];
-        let conf_state = self.change_members((host, term), &mut entries)?;
-        replayed::commit(wal, (host, term), &entries, Some(&conf_state))
+        let mut entries = vec![replayed::entry(first, host, self.replayed.model.last_accepted_at(), events)?];
+        let conf_state = self.change_members(host, term, &mut entries)?;
+        replayed::commit(wal, host, term, &entries, Some(&conf_state))
     }
 
     fn change_members(
         &self,
-        (host, term): (HostId, Term),
+        host: HostId, term: Term,
         entries: &mut Vec<LogEntry>,
     ) -> anyhow::Result<ConfState> {
         let mut members = self.replayed.members.clone();
@@ -377,7 +377,7 @@ impl NewDataDirectory<'_> {
 fn copy_entries(
     old: &Wal<StdDisk>,
     new: &mut Wal<StdDisk>,
-    (found, last): (&Recovered, LogIndex),
+    found: &Recovered, last: LogIndex,
 ) -> anyhow::Result<()> {
     let reader = old.reader();
     let mut next = new.reader().last().index.next();

@@ -79,7 +79,7 @@ pub(super) fn last_accepted(data: &std::path::Path, log: &WalReader<StdDisk>) ->
 
 /// An entry with these events, with a time after all accepted commands.
 pub(super) fn entry(
-    (at, host): (LogPosition, HostId),
+    at: LogPosition, host: HostId,
     after: Timestamp,
     events: Vec<Event>,
 ) -> anyhow::Result<LogEntry> {
@@ -105,7 +105,7 @@ pub(super) fn entry_of(at: LogPosition, envelope: &Envelope) -> anyhow::Result<L
 /// Appends entries as committed, because this host is alone. `conf_state` sets new members.
 pub(super) fn commit(
     wal: &mut Wal<StdDisk>,
-    (host, term): (HostId, Term),
+    host: HostId, term: Term,
     entries: &[LogEntry],
     conf_state: Option<&ConfState>,
 ) -> anyhow::Result<LogIndex> {

@@ -68,14 +68,14 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let term = found.hard_state.term.max(found.last.term).max(Term::new(1));
     for events in [records, lists] {
         let entries = state::entries(events, model.next_accepted_at(system::now()));
-        append(&mut wal, &mut model, (host, term), entries)?;
+        append(&mut wal, &mut model, host, term, entries)?;
     }
     let mut entries = state::entries(others, model.next_accepted_at(system::now()));
     let event = StateRestored { previous, saved_at, by: replayed::operator() }.into();
     let last = entries.last().map_or(model.last_accepted_at(), |(at, _)| *at);
     let at = last.after(Duration::from_nanos(1));
     entries.push((at, vec![Recorded { observed_at: system::now(), salt: Salt::default(), event }]));
-    append(&mut wal, &mut model, (host, term), entries)?;
+    append(&mut wal, &mut model, host, term, entries)?;
 
     let off = model.compute().plans().filter(|plan| !plan.schedule.is_enabled);
     let jobs_off = off.map(|plan| plan.schedule.name.clone()).collect();
@@ -86,7 +86,7 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
 fn append(
     wal: &mut Wal<StdDisk>,
     model: &mut Model,
-    (host, term): (HostId, Term),
+    host: HostId, term: Term,
     entries: Vec<(Timestamp, Vec<Recorded>)>,
 ) -> anyhow::Result<()> {
     let mut index = wal.reader().last().index;
@@ -102,7 +102,7 @@ fn append(
         bytes += entry.data.len();
         batch.push(entry);
         if BYTES_AT_ONCE <= bytes || entries.peek().is_none() {
-            replayed::commit(wal, (host, term), &batch, None)?;
+            replayed::commit(wal, host, term, &batch, None)?;
             batch.clear();
             bytes = 0;
         }

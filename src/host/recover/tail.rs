@@ -86,7 +86,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         log_format::state::remove(&StdDisk, data, header.name)?;
     }
     let event = TailLossAccepted { host, last: kept, bytes, by: replayed::operator() };
-    let written = append_recovery(&mut wal, data, (host, found.hard_state.term.max(found.last.term)), event)?;
+    let written = append_recovery(&mut wal, data, host, found.hard_state.term.max(found.last.term), event)?;
     drop(wal);
     fs::remove_file(data.join(MARK)).context("remove the mark of the recovery")?;
     StdDisk.sync_dir(data)?;
@@ -96,7 +96,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
 fn append_recovery(
     wal: &mut Wal<StdDisk>,
     data: &Path,
-    (host, term): (HostId, Term),
+    host: HostId, term: Term,
     event: TailLossAccepted,
 ) -> anyhow::Result<LogIndex> {
     let after = replayed::last_accepted(data, &wal.reader())?;
@@ -104,8 +104,8 @@ fn append_recovery(
     let term = term.max(Term::new(1));
     let at = LogPosition { term, index: event.last.next() };
     let events = vec![Event::Membership(MembershipEvent::TailLossAccepted(event))];
-    let entry = replayed::entry((at, host), after, events)?;
-    replayed::commit(wal, (host, term), &[entry], None)
+    let entry = replayed::entry(at, host, after, events)?;
+    replayed::commit(wal, host, term, &[entry], None)
 }
 
 /// Tests the log's lock before anything is changed. Each step then takes it again.

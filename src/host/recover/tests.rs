@@ -161,7 +161,7 @@ fn fill(config: &Config) {
             _ => Event::Host(HostEvent::Active(HostActive { host })),
         };
         let at = LogPosition { term: Term::new(1), index: LogIndex::new(index) };
-        let entry = replayed::entry((at, host), after, vec![event]).unwrap();
+        let entry = replayed::entry(at, host, after, vec![event]).unwrap();
         after = verify::decode(&entry).unwrap().unwrap().accepted_at;
         append(&mut wal, entry, index);
         if index == 2 {

@@ -195,7 +195,7 @@ fn restore_state(
     let saved = [folded.model.applied(), folded.views.applied()];
     let history = history(&config.data, log);
     let fold = |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
-    let (folded, seen) = state::restore((&history, commit), folded, repair_sources, fold).context("fold the log")?;
+    let (folded, seen) = state::restore(&history, commit, folded, repair_sources, fold).context("fold the log")?;
     node.restore(folded, seen.open_bytes);
     begin(node)?;
     tracing::info!(%commit, "folded the log");

@@ -84,7 +84,7 @@ pub enum FetchError {
 fn chapter<D: Disk>(
     (disk, data): (&D, &Path),
     repair_source: &mut dyn RepairSource,
-    (hash, before): (Hash, Option<&Seal>),
+    hash: Hash, before: Option<&Seal>,
     may_wait: impl Fn(&Seal) -> bool,
 ) -> Result<Seal, FetchError> {
     let here = chapter::next_seal(disk, data, before)?;
@@ -99,7 +99,7 @@ fn chapter<D: Disk>(
         return Ok(seal);
     }
     for each in Part::ALL {
-        part((disk, data), repair_source, (&seal, each))?;
+        part(disk, data, repair_source, &seal, each)?;
     }
     chapter::install(disk, data, &seal, before)?;
     Ok(seal)
@@ -119,9 +119,9 @@ pub fn seal(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, hash: 
 /// Fetches one file of a chapter to a staging place, where it is compared, unless the other host
 /// has erased it.
 pub fn part<D: Disk>(
-    (disk, data): (&D, &Path),
+    disk: &D, data: &Path,
     repair_source: &mut dyn RepairSource,
-    (seal, part): (&Seal, Part),
+    seal: &Seal, part: Part,
 ) -> Result<(), FetchError> {
     let raw = seal.parts.get(part.place()).map_or(0, |summary| summary.raw);
     let (chapter, file) = (seal.chapter, part.file_name());
@@ -159,7 +159,7 @@ fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part:
 /// A part of a chapter's file for another host. The name comes from there: only the names of a
 /// chapter's files and the extensions of its saved states are accepted.
 pub fn file_part<D: Disk>(
-    (disk, data): (&D, &Path),
+    disk: &D, data: &Path,
     (chapter, name): (ChapterNumber, &str),
     offset: u64,
     max_bytes: usize,

@@ -157,7 +157,7 @@ fn mend_all<D: Disk>(
             let fetched = damage
                 .parts
                 .iter()
-                .try_for_each(|part| fetch::part((disk, data), &mut *repair_source, (seal, *part)));
+                .try_for_each(|part| fetch::part(disk, data, &mut *repair_source, seal, *part));
             fetched.is_err() || chapter::install(disk, data, seal, *before).is_err()
         });
         mended.has_changed |= damaged.len() < before;
@@ -255,7 +255,7 @@ impl<D: Disk> Repair<'_, D> {
             }
         };
         for part in parts {
-            fetch::part((self.disk, self.data), repair_source, (&seal, part))?;
+            fetch::part(self.disk, self.data, repair_source, &seal, part)?;
         }
         Ok(chapter::install(self.disk, self.data, &seal, self.before.as_ref())?)
     }

@@ -30,7 +30,7 @@ pub enum Origin {
 
 /// Returns the state at `commit`, and what `fold` has returned on the way there.
 pub fn restore<D: Disk, T>(
-    (history, commit): (&History<D>, LogIndex),
+    history: &History<D>, commit: LogIndex,
     checkpoint: Folded,
     repair_sources: &mut dyn RepairSources,
     mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,

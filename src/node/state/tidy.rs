@@ -66,7 +66,7 @@ fn make_past<D: Disk>(history: &History<D>, name: Name, forgotten: &Forgotten) -
     let (disk, data) = history.place();
     let (header, mut folded) = load(Reader::open(disk, data, name)?, &[])?;
     folded.forget(forgotten);
-    write_as(history, &folded, (Name { is_past: true, ..name }, header.last, forgotten.upto()))?;
+    write_as(history, &folded, Name { is_past: true, ..name }, header.last, forgotten.upto())?;
     if !name.is_past {
         state::remove(disk, data, name)?;
     }

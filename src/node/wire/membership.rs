@@ -10,7 +10,7 @@ use protobuf::RepeatedField;
 use super::{WireError, actor_bytes, address, address_bytes, proto};
 
 pub(super) fn issue_token_message(
-    (token, verifier): (JoinTokenId, &[u8; 32]),
+    token: JoinTokenId, verifier: &[u8; 32],
     role: HostRole,
     seconds: Option<u64>,
     by: &Actor,

@@ -190,7 +190,7 @@ impl Line {
         if let Some(challenge) = response.challenge().filter(|_| self.dialog.cseq == 1) {
             let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };
             let proof =
-                Nonce::of(&challenge).answer(&self.phone, ("INVITE", &self.dialog.target), &mut self.prng);
+                Nonce::of(&challenge).answer(&self.phone, "INVITE", &self.dialog.target, &mut self.prng);
             self.dialog.to = format!("<{}>", self.dialog.target);
             out.push(self.ask("INVITE", Some((name, proof)), now));
         }

@@ -243,7 +243,7 @@ impl Phone {
             .header("Expires", (interval.as_secs() * 2).max(60).to_string());
         if let Some(nonce) = &mut self.nonce {
             request = request
-                .header("Authorization", nonce.answer(&self.options, ("REGISTER", &uri), &mut self.prng));
+                .header("Authorization", nonce.answer(&self.options, "REGISTER", &uri, &mut self.prng));
         }
         let datagram = request.build();
         let again_at = now.after(FIRST_WAIT);
@@ -262,7 +262,7 @@ impl Nonce {
         }
     }
 
-    fn answer(&mut self, options: &PhoneOptions, (method, uri): (&str, &str), prng: &mut Prng) -> String {
+    fn answer(&mut self, options: &PhoneOptions, method: &str, uri: &str, prng: &mut Prng) -> String {
         self.used += 1;
         let challenge = Challenge {
             realm: &self.realm,

@@ -39,7 +39,7 @@ const OPENING: &[u8] = b"OPTIONS sip:palisade-probe@";
 const IDENTITY: &[u8] = b"\r\nCall-ID: ";
 
 /// The datagram of one number.
-fn datagram(run: RunId, number: ProbeNumber, (source, target): (SocketAddr, SocketAddr)) -> String {
+fn datagram(run: RunId, number: ProbeNumber, source: SocketAddr, target: SocketAddr) -> String {
     let (host, number) = (source.ip(), number.0);
     format!(
         "OPTIONS sip:palisade-probe@{target} SIP/2.0\r\n\
@@ -76,7 +76,7 @@ mod tests {
             [("192.0.2.66:5999", "198.51.100.11:5060"), ("[2001:db8::66]:5999", "[2001:db8::11]:5060")]
         {
             let text =
-                datagram(RunId(7), ProbeNumber(4_000), (ends.0.parse().unwrap(), ends.1.parse().unwrap()));
+                datagram(RunId(7), ProbeNumber(4_000), ends.0.parse().unwrap(), ends.1.parse().unwrap());
             assert_eq!(identify(text.as_bytes()), Some((RunId(7), ProbeNumber(4_000))));
         }
         assert_eq!(identify(b"OPTIONS sip:100@192.0.2.1 SIP/2.0\r\nCall-ID: 7-1@x\r\n\r\n"), None);

@@ -62,7 +62,7 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
         // One number follows the stop, and so meets every block that the caller has waited for.
         let is_last = stop.ended();
         for times in &mut sent {
-            let text = datagram(options.run, number, (source, times.target));
+            let text = datagram(options.run, number, source, times.target);
             times.at.push(clock::now());
             // See above: a refusal is a drop.
             let _sent = socket.send_to(text.as_bytes(), times.target);

@@ -132,7 +132,7 @@ mod tests {
     fn arrive(arrivals: &mut Arrivals, run: u32, numbers: impl IntoIterator<Item = u32>) {
         let end: SocketAddr = "192.0.2.1:1".parse().unwrap();
         for number in numbers {
-            assert!(arrivals.observe(datagram(RunId(run), ProbeNumber(number), (end, end)).as_bytes()));
+            assert!(arrivals.observe(datagram(RunId(run), ProbeNumber(number), end, end).as_bytes()));
         }
     }
 

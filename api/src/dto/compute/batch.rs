@@ -48,13 +48,13 @@ impl ComputeView<'_> {
         })
     }
 
-    pub(crate) fn batch(self, batch: &decide::Batch, (pages, page): (&crate::pages::Pages, Page)) -> Batch {
+    pub(crate) fn batch(self, batch: &decide::Batch, pages: &crate::pages::Pages, page: Page) -> Batch {
         let mut all =
             Vec::from_iter(batch.subjects.iter().map(|subject| (state_of(batch, subject), subject)));
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
         let (failed, cancelled) = (count(BatchRowState::Failed), count(BatchRowState::Cancelled));
-        let rows = pages.page((self.views, self.now), (all.clone(), page), |(_, subject)| subject.id);
+        let rows = pages.page(self.views, self.now, (all.clone(), page), |(_, subject)| subject.id);
         Batch {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),

@@ -63,12 +63,12 @@ fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Op
 /// Takes rows in the order of their customers.
 pub(crate) fn with_rows(
     compute: &Compute,
-    (of, now): (Month, Timestamp),
+    of: Month, now: Timestamp,
     month: MonthUsage,
     rows: &[ServerUsage],
 ) -> MonthUsage {
     let book = compute.usage();
-    let down = |row: &ServerUsage| compute.downtime(of, (&row.subject.customer, row.subject.id), now);
+    let down = |row: &ServerUsage| compute.downtime(of, &row.subject.customer, row.subject.id, now);
     let sum = |rows: &[ServerUsage]| rows.iter().map(down).fold(Downtime::default(), Downtime::and);
     let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
     let by_customer = rows.chunk_by(|one, other| {

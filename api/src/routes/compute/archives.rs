@@ -198,7 +198,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
         Ok(_) if manifest.is_some() => Ok(started),
         Ok(arrival) => {
             let choices = Choices { nic, has_memory: query.memory_bytes.is_some() };
-            Ok(passes::settle((&app, write), started, &arrival, choices).await)
+            Ok(passes::settle(&app, write, started, &arrival, choices).await)
         }
         Err(error) => {
             // The task may have failed by itself. If the leader is gone, it fails after a minute.

@@ -160,7 +160,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         all.retain(|point| server.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
         let shown = ComputeView::new(views, now);
-        Ok(paginate((&call.pages, shown), (all, page), |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
+        Ok(paginate(&call.pages, shown, (all, page), |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
     })?)
 }
 

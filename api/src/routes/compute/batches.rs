@@ -86,7 +86,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         request_missing_bridge_reports(&app).await;
     }
     let may_enter = call.rights()?.has(Privilege::ServerEnter);
-    let asked = match update_command(&app, (work, may_enter), form).await? {
+    let asked = match update_command(&app, work, may_enter, form).await? {
         Some(command) => BatchCommand::Update(command, work.idle_seconds.unwrap_or(0), servers),
         None => BatchCommand::Order(work, servers),
     };
@@ -96,14 +96,14 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     let batch = batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
     respond::json(
         StatusCode::ACCEPTED,
-        &ComputeView::new(&views, now).batch(batch, (&Default::default(), page::parse(None, None)?)),
+        &ComputeView::new(&views, now).batch(batch, &Default::default(), page::parse(None, None)?),
     )
 }
 
 /// The command of an update, sealed; `None` for another action.
 async fn update_command(
     app: &App,
-    (work, may_enter): (BatchWork, bool),
+    work: BatchWork, may_enter: bool,
     PostServerBatch { command, packages: is_for_packages, at_once, timeout_seconds, .. }: PostServerBatch,
 ) -> Result<Option<UpdateCommand>, ApiError> {
     let is_update = work.action == BatchAction::Update;
@@ -168,7 +168,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let own = views.compute.batches().rev().filter(|batch| batch.is_shown_to(rights));
         let rows = own.map(|batch| {
-            ComputeView::new(views, now).batch(batch, (&Default::default(), Page { skip: 0, take: 0 }))
+            ComputeView::new(views, now).batch(batch, &Default::default(), Page { skip: 0, take: 0 })
         });
         List::whole(rows.collect(), views.applied(), now)
     }))
@@ -185,7 +185,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let batch = views.compute.batch(batch_from_path(&call, views)?);
-        Ok::<_, ApiError>(batch.map(|batch| ComputeView::new(views, now).batch(batch, (&call.pages, page))))
+        Ok::<_, ApiError>(batch.map(|batch| ComputeView::new(views, now).batch(batch, &call.pages, page)))
     })?)
 }
 

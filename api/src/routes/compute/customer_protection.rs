@@ -102,7 +102,7 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
         let show = |block: projections::read::CustomerBlock<'_>| {
             customer_block(&block, context.country_of(block.row.address))
         };
-        paginate((&call.pages, ComputeView::new(views, now)), (blocks, page), |block| block.row.address)
+        paginate(&call.pages, ComputeView::new(views, now), (blocks, page), |block| block.row.address)
             .map(show)
     }))
 }
@@ -112,7 +112,7 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         paginate(
-            (&call.pages, ComputeView::new(views, now)),
+            &call.pages, ComputeView::new(views, now),
             (views.stale_devices(&customer, now), page),
             |line| (line.account.as_bytes().to_vec(), line.source, line.system),
         )
@@ -156,7 +156,7 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let entries = views.compute.lists_of(&customer).entries(now).filter(|(_, entry)| entry.list == list);
         paginate(
-            (&call.pages, ComputeView::new(views, now)),
+            &call.pages, ComputeView::new(views, now),
             (Vec::from_iter(entries), page),
             |(network, _)| network.to_string(),
         )

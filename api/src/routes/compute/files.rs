@@ -59,7 +59,7 @@ async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     let request = SessionRequest::Output { server: visit.server(), follows: follow };
     let session = visit.enter(GuestAccess::Output, request).await?;
-    Ok(stream_output(visit, (None, session), Arc::clone(&call.request.connection.disconnect)))
+    Ok(stream_output(visit, None, session, Arc::clone(&call.request.connection.disconnect)))
 }
 
 #[derive(Deserialize)]
@@ -119,7 +119,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
     }
     let session =
         visit.open(SessionRequest::Download(file, point.map(|point| (point.place.pool, point.id)))).await?;
-    Ok(named(stream_output(visit, (None, session), cut), &name))
+    Ok(named(stream_output(visit, None, session, cut), &name))
 }
 
 /// Makes a browser save a response under this name.
@@ -152,7 +152,7 @@ pub(super) async fn attachment(
     match first {
         Some(Frame::Failed(problem)) => Err(api_error(problem)),
         None => Err(ended_by_host()),
-        first => Ok(named(stream_output(visit, (first, session), cut), name)),
+        first => Ok(named(stream_output(visit, first, session, cut), name)),
     }
 }
 
@@ -196,7 +196,7 @@ pub(super) fn readable_point(
 /// the body ends, so that the client notices the incomplete data.
 fn stream_output(
     visit: ServerAccess,
-    (mut first, mut session): (Option<Frame>, GuestSession),
+    mut first: Option<Frame>, mut session: GuestSession,
     cut: Arc<Notify>,
 ) -> Response {
     let (body, mut parts) = mpsc::channel(1);

@@ -50,7 +50,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             .networks()
             .filter(|network| rights.reaches(&network.customer) || is_offered(network));
         let shown = ComputeView::new(views, now);
-        paginate((&call.pages, shown), (Vec::from_iter(own), page), |network| network.name.clone()).map(
+        paginate(&call.pages, shown, (Vec::from_iter(own), page), |network| network.name.clone()).map(
             |network| match rights.reaches(&network.customer) {
                 true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
                     hook_errors: shown.hook_errors(network),

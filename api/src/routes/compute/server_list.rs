@@ -162,7 +162,7 @@ fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTre
 
 fn page_of_servers(MatchingServers { shown, rows, counts, page, pages }: MatchingServers<'_>, rights: &Rights) -> ServerList {
     let List { items, total, as_of, .. } =
-        paginate((pages, shown), (rows, page), |row| row.server.id).map(|ServerRow { server, .. }| dto::Server {
+        paginate(pages, shown, (rows, page), |row| row.server.id).map(|ServerRow { server, .. }| dto::Server {
             check: check_for(rights, server),
             safety: shown.safety(server, rights.reaches_all()),
             ..shown.server(server)

@@ -91,7 +91,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     let rows = (std::mem::take(&mut points.items), page);
-    let list = context.view(|views| call.pages.page((views, now), rows, |point| point.id.clone()));
+    let list = context.view(|views| call.pages.page(views, now, rows, |point| point.id.clone()));
     (points.items, points.total, points.as_of) = (list.items, list.total, list.as_of);
     context.json(&points)
 }

@@ -45,7 +45,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             .chain(views.compute.points().filter(is_inherited))
             .collect();
         Ok::<_, ApiError>(
-            paginate((&call.pages, shown), (points, page), |point: &&log_format::event::RecoveryPoint| {
+            paginate(&call.pages, shown, (points, page), |point: &&log_format::event::RecoveryPoint| {
                 (point.server, point.id, point.place.host, point.place.pool.clone())
             })
             .map(|point| shown.point(point)),

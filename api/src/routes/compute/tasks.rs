@@ -75,7 +75,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .tasks()
             .filter(|task| is_asked(task) && viewer.sees_task(task) && has_state(task) && is_found(task));
-        paginate((&call.pages, shown), (Vec::from_iter(tasks), page), |task| task.id).map(|task| shown.task(task))
+        paginate(&call.pages, shown, (Vec::from_iter(tasks), page), |task| task.id).map(|task| shown.task(task))
     }))
 }
 

@@ -99,7 +99,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let complete = closed || hosts.all(|host| open.contains_key(&host));
         Ok(with_rows(
             &views.compute,
-            (month, now),
+            month, now,
             MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() },
             &rows,
         ))

@@ -129,14 +129,14 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
     if offers(&start.client_hello(), pairing::PAIRING_ALPN) {
         return log(&serve::other_cluster(&shared, start, slot, left).await, None);
     }
-    accept_host(shared, start, (source, slot), left).await;
+    accept_host(shared, start, source, slot, left).await;
 }
 
 /// Serves the connection of a host, or of one that wants to join. It must greet within `left`.
 async fn accept_host(
     shared: Arc<Shared>,
     start: StartHandshake<TcpStream>,
-    (source, slot): (IpAddr, Slot),
+    source: IpAddr, slot: Slot,
     left: Duration,
 ) {
     let greeting = async {
@@ -218,10 +218,10 @@ async fn admit(
         }
         return log(&Ended::WrongDirection { host }, Some(host));
     }
-    let datagram_keys = DatagramKeys::of(stream.get_ref().1, (shared.identity.host, host));
+    let datagram_keys = DatagramKeys::of(stream.get_ref().1, shared.identity.host, host);
     let is_detour = stream.get_ref().0.local_addr().is_ok_and(|address| shared.services.paths.is_own(address.ip()));
     let remote = Remote { run: hello.instance.run, address: source, is_detour };
-    run(shared, (stream, datagram_keys), remote, hello).await;
+    run(shared, stream, datagram_keys, remote, hello).await;
 }
 
 /// The service that a client asks for, before any authentication.
@@ -264,9 +264,9 @@ impl Opened {
     /// Serves it until it ends. It replaces the host's earlier connection.
     pub(super) async fn serve(self, shared: &Arc<Shared>, is_detour: bool) {
         let Self { stream, hello, address } = self;
-        let datagram_keys = DatagramKeys::of(stream.get_ref().1, (shared.identity.host, hello.identity.host));
+        let datagram_keys = DatagramKeys::of(stream.get_ref().1, shared.identity.host, hello.identity.host);
         let remote = Remote { run: hello.instance.run, address: address.ip(), is_detour };
-        run(shared, (stream, datagram_keys), remote, hello).await;
+        run(shared, stream, datagram_keys, remote, hello).await;
     }
 }
 
@@ -406,7 +406,7 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
 
 async fn run(
     shared: &Arc<Shared>,
-    (stream, datagram_keys): (impl AsyncRead + AsyncWrite + Unpin, Option<DatagramKeys>),
+    stream: impl AsyncRead + AsyncWrite + Unpin, datagram_keys: Option<DatagramKeys>,
     remote: Remote,
     hello: Hello,
 ) {

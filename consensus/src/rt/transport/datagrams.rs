@@ -48,7 +48,7 @@ impl DatagramKeys {
     /// Derives matching keys for both ends of a connection.
     pub(super) fn of<D>(
         connection: &rustls::ConnectionCommon<D>,
-        (ours, theirs): (HostId, HostId),
+        ours: HostId, theirs: HostId,
     ) -> Option<Self> {
         let key = |sender: HostId| {
             let context = sender.get().to_le_bytes();

@@ -144,7 +144,7 @@ fn the_number_rises_before_the_messages_leave() {
     let durable = Arc::new(Durable::default());
     let seen = Arc::clone(&durable);
     let output = move |_, _| assert_eq!(seen.number.load(Ordering::Acquire), 7);
-    let writing = Writing::new(create(&disk), (waiting, Spares::none()), durable, output, || {});
+    let writing = Writing::new(create(&disk), waiting, Spares::none(), durable, output, || {});
     requests.send(request(7, &[(1, 1)])).unwrap();
     drop(requests);
     writing.run().unwrap();
@@ -207,7 +207,7 @@ impl Run {
         let (wal, _) = self.open();
         let output = move |_, message: Box<Message>| sent.send(message.index).unwrap();
         let durable = Arc::new(Durable::default());
-        Writing::new(wal, (sync_channel(1).1, Spares::none()), durable, Box::new(output), || {})
+        Writing::new(wal, sync_channel(1).1, Spares::none(), durable, Box::new(output), || {})
     }
 
     fn recovered(&self) -> log_format::wal::Recovered {

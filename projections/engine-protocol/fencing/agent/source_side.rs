@@ -115,8 +115,8 @@ impl SourceSide {
     pub(super) fn is_here(
         &mut self,
         held: &LocalServer,
-        (notice, epoch): (NoticeKind, Epoch),
-        (is_reached, now): (bool, Duration),
+        notice: NoticeKind, epoch: Epoch,
+        is_reached: bool, now: Duration,
         acts: &mut Vec<AgentAction>,
     ) -> bool {
         let server = self.servers.entry(held.server).or_default();

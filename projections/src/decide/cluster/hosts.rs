@@ -279,7 +279,7 @@ impl Hosts {
 /// Decides on the enrolment of a configured host, or on a correction of its data.
 pub(in crate::decide) fn enrol(
     model: &Model,
-    (host, name): (HostId, Text),
+    host: HostId, name: Text,
     addresses: Vec<IpAddr>,
     peer: Option<SocketAddr>,
     now: Timestamp,
@@ -327,7 +327,7 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
     let (allowed, former) =
         (model.join_tokens.usable(token, now)?.role, former_self(model, &name, &addresses, peer));
-    let role = role_of_joiner(model, allowed, (is_witness, former))?;
+    let role = role_of_joiner(model, allowed, is_witness, former)?;
     model.license.admit(model.hosts.members().count() - usize::from(former.is_some()), now.log)?;
     let host = free_id(model)?;
     check(model, host, addresses.len())?;
@@ -350,7 +350,7 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     }
     let (addresses, peer, token) = (addresses.into_iter().collect(), Some(peer), Some(token));
     let joined = take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log);
-    Ok([joined, former.map(|former| replace(model, former, (host, role))).transpose()?.unwrap_or_default()]
+    Ok([joined, former.map(|former| replace(model, former, host, role)).transpose()?.unwrap_or_default()]
         .concat())
 }
 
@@ -368,7 +368,7 @@ fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: Sock
 }
 
 /// The former id goes for ever: its vote and its keys count no more.
-fn replace(model: &Model, former: HostId, (host, role): (HostId, HostRole)) -> Result<Vec<Event>, Rejection> {
+fn replace(model: &Model, former: HostId, host: HostId, role: HostRole) -> Result<Vec<Event>, Rejection> {
     let other_role = model.hosts.role(former).filter(|host_role| *host_role != role);
     let obstacle = other_role.map(|host_role| format!("it was {}; join as that, or remove it first", host_role.name()));
     if let Some(why) = obstacle.or_else(|| model.compute.why_cannot_replace(former)) {
@@ -383,7 +383,7 @@ fn replace(model: &Model, former: HostId, (host, role): (HostId, HostRole)) -> R
 fn role_of_joiner(
     model: &Model,
     allowed: HostRole,
-    (is_witness, former): (bool, Option<HostId>),
+    is_witness: bool, former: Option<HostId>,
 ) -> Result<HostRole, Rejection> {
     let refuse = |detail: String| Err(crate::decide::Refused::Conflict("not_a_voter", detail).into());
     let present =
@@ -502,7 +502,7 @@ pub(in crate::decide) fn announce_key(
 /// note.
 pub(in crate::decide) fn switch(
     model: &Model,
-    (origin, observed_at): (&Origin, Timestamp),
+    origin: &Origin, observed_at: Timestamp,
     switched: HostSwitched,
 ) -> Result<Vec<Event>, Rejection> {
     is_member_itself(model, origin, switched.host)?;

@@ -129,7 +129,7 @@ fn is_remembered(token: &JoinToken, at: Timestamp) -> bool {
 /// Decides on a new token that is valid for `seconds`.
 pub(in crate::decide) fn issue(
     model: &Model,
-    (token, verifier, role): (JoinTokenId, [u8; 32], HostRole),
+    token: JoinTokenId, verifier: [u8; 32], role: HostRole,
     seconds: Option<u64>,
     by: Actor,
     now: Times,

@@ -69,7 +69,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
         ComputeCommand::RemoteReport(report) => dispatch_remote_report(rules, report),
-        ComputeCommand::MakePool { host, name, kind, site } => rules.make_pool((host, name), kind, site),
+        ComputeCommand::MakePool { host, name, kind, site } => rules.make_pool(host, name, kind, site),
         ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
         ComputeCommand::SetQuotas(customer, quotas) => rules.set_quotas(customer, quotas),
         ComputeCommand::SetBillingZone(zone) => rules.set_billing_zone(&zone),
@@ -116,7 +116,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::MoveLive(server, to) => rules.move_live(server, to),
         ComputeCommand::MoveToPool(server, to, seconds) => rules.move_to_pool(server, &to, seconds),
         ComputeCommand::Takeover { server, to, point, is_forced, reason } => {
-            rules.take_over(server, (to, point), is_forced, reason)
+            rules.take_over(server, to, point, is_forced, reason)
         }
         ComputeCommand::RestoreTestOnHost(server, host) => rules.restore_test_on_host(server, host),
         ComputeCommand::RestoreTest(point) => rules.restore_test(point),
@@ -195,15 +195,15 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
         RemoteReport::StateBackedUp(dataset) => rules.record_state_backup(dataset),
         RemoteReport::Examined(found) => rules.record_examination(found),
         RemoteReport::Paired { site, secret_hash, pin } => rules.record_pairing(&site, secret_hash, pin),
-        RemoteReport::Offered { site, copy, store, keep } => rules.expect_point(&site, &copy, (store, keep)),
+        RemoteReport::Offered { site, copy, store, keep } => rules.expect_point(&site, &copy, store, keep),
         RemoteReport::Received { site, copy, answers_sip, keep } => {
-            rules.keep_received_point(&site, *copy, (answers_sip, keep))
+            rules.keep_received_point(&site, *copy, answers_sip, keep)
         }
         RemoteReport::Lists { site, file, counts, allowed } => {
-            rules.record_lists(&site, (file, counts), allowed)
+            rules.record_lists(&site, file, counts, allowed)
         }
         RemoteReport::SnapshotWanted { site, server, point, is_last } => {
-            rules.snapshot_for_source(&site, (server, point), is_last)
+            rules.snapshot_for_source(&site, server, point, is_last)
         }
         RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
         RemoteReport::BuiltOn(site, server, base) => rules.hold_bypassed_point(&site, server, base),

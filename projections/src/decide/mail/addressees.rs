@@ -21,7 +21,7 @@ const MAX_CUSTOMERS: usize = 512;
 /// servers, and of a host's only if that leaves a server of his down.
 fn concerns_customer(
     compute: &Compute,
-    (alert, is_beginning): (&Alert, bool),
+    alert: &Alert, is_beginning: bool,
     customer: &str,
     now: Timestamp,
 ) -> bool {
@@ -162,7 +162,7 @@ impl Model {
     ) -> Vec<MessagesQueued> {
         let now = self.last_accepted_at();
         self.mail.mails_for_customers(&self.accounts, |customer| {
-            alerts.iter().any(|alert| concerns_customer(&self.compute, (alert, is_beginning), customer, now))
+            alerts.iter().any(|alert| concerns_customer(&self.compute, alert, is_beginning, customer, now))
         })
     }
 

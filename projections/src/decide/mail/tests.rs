@@ -405,7 +405,7 @@ impl World {
         };
         let command = Command { id: HOUSEKEEPING, origin, observed_at: self.now, by: Caller::SYSTEM, body };
         let Decision::Events(events) = decide(&self.model, &command, self.now)? else { panic!("it is new") };
-        let envelope = command.envelope(events, (&self.model, self.now), &mut Salt::default);
+        let envelope = command.envelope(events, &self.model, self.now, &mut Salt::default);
         self.model.evolve(self.model.applied().next(), &envelope);
         Ok(!envelope.events.is_empty())
     }

@@ -129,7 +129,7 @@ impl Histories {
         u32::try_from(count).unwrap_or(u32::MAX)
     }
 
-    fn push(&mut self, source: IpAddr, (victims, hosts): (Seen<IpAddr>, Seen<HostId>), at: Timestamp) {
+    fn push(&mut self, source: IpAddr, victims: Seen<IpAddr>, hosts: Seen<HostId>, at: Timestamp) {
         let history = self.blocks.entry(source).or_default();
         history.victims = history.victims.and(victims);
         history.hosts = history.hosts.and(hosts);
@@ -308,7 +308,7 @@ impl Addresses {
             self.system_blocks.insert((*source, (system, scope.port())), count, PORT_BLOCKS, at);
         }
         if 0 < *block_count {
-            self.histories.push(*source, (victim_of(reason), Seen::One(host)), at);
+            self.histories.push(*source, victim_of(reason), Seen::One(host), at);
         }
     }
 

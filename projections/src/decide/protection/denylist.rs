@@ -114,7 +114,7 @@ fn report_attack(
         offence.as_ref().and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
     let narrowed = offence.and_then(|offence| offices::narrowed(model, offence, source, at));
     let (offence, list) = narrowed.unzip();
-    let sanction = offence.and_then(|offence| sanction(model, (offence, source), at));
+    let sanction = offence.and_then(|offence| sanction(model, offence, source, at));
     let list = list.flatten().filter(|_| sanction.is_some()).map(Event::from);
     let fact = Event::from(observed);
     std::iter::once(fact).chain(list).chain(sanction.map(Event::Denylist)).chain(ended).collect()
@@ -158,7 +158,7 @@ fn count_auth_failures(
             let due = due(Sanction::Block, evidence)?;
             let reason = auth_failures_reason(source, evidence, tally.total());
             let scope = Scope::Address;
-            let sanction = sanction(model, (Offence { source, scope, due, reason, block, seen }, source), at);
+            let sanction = sanction(model, Offence { source, scope, due, reason, block, seen }, source, at);
             let ended = super::unblocks::end_for_attack(model, source, None, seen.at.before(AUTH_FAILURE_DELAY));
             Some(sanction.map(Event::Denylist).into_iter().chain(ended))
         })
@@ -301,7 +301,7 @@ const fn due(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
 
 /// The event for an attack; `None` if the address is never blocked, is blocked as severely already,
 /// or was released by an administrator since.
-fn sanction(model: &Model, (offence, address): (Offence, IpAddr), at: Timestamp) -> Option<DenylistEvent> {
+fn sanction(model: &Model, offence: Offence, address: IpAddr, at: Timestamp) -> Option<DenylistEvent> {
     let is_forgiven = |source| model.addresses.is_forgiven(source, offence.seen.at, at);
     if is_forgiven(address) || is_forgiven(offence.source) {
         return None;
@@ -354,7 +354,7 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     } else {
         escalation::soft_until(offence.block, offence.source, at)
     };
-    dynamic_block(model, offence, (Sanction::SoftBlock, until, 0))
+    dynamic_block(model, offence, Sanction::SoftBlock, until, 0)
 }
 
 /// Blocks one port of an address for minutes. It does not count towards the denylist.
@@ -362,7 +362,7 @@ fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Opti
     let (sanction, until) = port_block_detail(model, &offence, port, at);
     let mut held = model.addresses.blocks.port_blocks(offence.source, at);
     let pays = held.any(|(blocked, held)| blocked == port && sanction <= held.sanction);
-    if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
+    if pays { None } else { dynamic_block(model, offence, sanction, until, 0) }
 }
 
 /// The sanction and the end of a port's next block.
@@ -387,7 +387,7 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
     }
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
     let until = escalation::firm_until(&model.settings, block_count, (offence.block, source), at);
-    dynamic_block(model, offence, (Sanction::Block, until, block_count))
+    dynamic_block(model, offence, Sanction::Block, until, block_count)
 }
 
 /// Extends the block of a source that attacks during it. It stays the same block and counts once.
@@ -398,7 +398,7 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
     let held = model.addresses.blocks.strongest(offence.source, at).filter(|held| held.detail.is_dynamic)?;
     let until = escalation::extended_until(held.detail.length, held.until, at)?;
     let (id, block_count) = (held.id, held.detail.block_count);
-    dynamic_block(model, Offence { block: id, ..offence }, (Sanction::Block, until, block_count))
+    dynamic_block(model, Offence { block: id, ..offence }, Sanction::Block, until, block_count)
 }
 
 /// The next step: a longer block, or the denylist if the threshold is reached and the list has
@@ -425,14 +425,14 @@ fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     // The kernel holds one end for each address: a block must not end before the soft block that it
     // replaces.
     let soft = model.addresses.blocks.strongest(source, at).map(|held| held.until);
-    dynamic_block(model, offence, (Sanction::Block, until.max(soft.unwrap_or_default()), block_count))
+    dynamic_block(model, offence, Sanction::Block, until.max(soft.unwrap_or_default()), block_count)
 }
 
 /// The block, if the table has room for it.
 fn dynamic_block(
     model: &Model,
     offence: Offence,
-    (sanction, until, block_count): (Sanction, Timestamp, u32),
+    sanction: Sanction, until: Timestamp, block_count: u32,
 ) -> Option<DenylistEvent> {
     let Offence { source, scope, due: _, reason, block, seen: _ } = offence;
     let room = model.addresses.blocks.has_room_for(source, sanction);

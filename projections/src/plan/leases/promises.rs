@@ -36,7 +36,7 @@ pub(super) fn questions(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promi
 }
 
 /// Whether every standby of a server of this host has promised.
-pub(super) fn is_promised(compute: &Compute, (host, id): (HostId, ServerId), promised: &Promised) -> bool {
+pub(super) fn is_promised(compute: &Compute, host: HostId, id: ServerId, promised: &Promised) -> bool {
     let has_promised = |standby| promised.get(&standby).is_some_and(|servers| servers.contains(&id));
     compute.server(id).is_some_and(|server| {
         server.place.host == host
@@ -63,7 +63,7 @@ impl Promises {
     pub(in crate::plan) fn give(
         &mut self,
         at: HostContext<'_>,
-        (holder, seconds): (HostId, u32),
+        holder: HostId, seconds: u32,
         mut servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         // The next process knows only the log's terms, so no promise may be longer.

@@ -123,12 +123,12 @@ impl HostsView {
                 };
                 self.rows.insert(*host, row);
             }
-            HostEvent::Active(HostActive { host }) => self.set(*host, HostState::Active, (log_index, since)),
+            HostEvent::Active(HostActive { host }) => self.set(*host, HostState::Active, log_index, since),
             HostEvent::Inactive(HostInactive { host, last_heard }) => {
-                self.set(*host, HostState::Inactive { last_heard: *last_heard }, (log_index, since));
+                self.set(*host, HostState::Inactive { last_heard: *last_heard }, log_index, since);
             }
             HostEvent::Removed(HostRemoved { host, by: _ }) => {
-                self.set(*host, HostState::Removed, (log_index, since));
+                self.set(*host, HostState::Removed, log_index, since);
             }
             HostEvent::Renumbered(renumbered) => {
                 if let Some(row) = self.rows.get_mut(&renumbered.host) {
@@ -152,7 +152,7 @@ impl HostsView {
         }
     }
 
-    fn set(&mut self, host: HostId, state: HostState, (log_index, since): (LogIndex, Timestamp)) {
+    fn set(&mut self, host: HostId, state: HostState, log_index: LogIndex, since: Timestamp) {
         if let Some(row) = self.rows.get_mut(&host) {
             row.state = state;
             row.since = since;

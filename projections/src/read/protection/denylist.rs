@@ -261,7 +261,7 @@ impl DenylistView {
             held.filter(|held| held.id == *block && held.scope == *scope && held.is_live(entry.at));
         let detail = match held.next() {
             Some(held) => held.detail.clone(),
-            None => Detail::new((entry, network_of(*source, *scope)), *block_count, reason),
+            None => Detail::new(entry, network_of(*source, *scope), *block_count, reason),
         };
         self.put_block(*source, Block::of(event, detail), entry.at);
     }
@@ -269,9 +269,9 @@ impl DenylistView {
     fn deny(&mut self, entry: Entry<'_>, event: &AddressDenied) {
         let AddressDenied { network, reason, until } = event;
         let mut detail = match reason {
-            DenyReason::Threshold { blocks, last } => Detail::new((entry, *network), *blocks, last),
+            DenyReason::Threshold { blocks, last } => Detail::new(entry, *network, *blocks, last),
             DenyReason::Manual { by, note } => {
-                Detail::new((entry, *network), 0, &BlockReason::Manual { by: by.clone(), note: note.clone() })
+                Detail::new(entry, *network, 0, &BlockReason::Manual { by: by.clone(), note: note.clone() })
             }
         };
         let by = DeniedBy::of(reason);
@@ -430,7 +430,7 @@ impl Detail {
         }
     }
 
-    fn new((entry, blocked): (Entry<'_>, IpNet), block_count: u32, reason: &BlockReason) -> Self {
+    fn new(entry: Entry<'_>, blocked: IpNet, block_count: u32, reason: &BlockReason) -> Self {
         let (reason, by) = match reason {
             BlockReason::Manual { by, note } => (Reason::Manual { note: note.clone() }, by.clone()),
             BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent } => {
@@ -454,12 +454,12 @@ impl Detail {
 
 pub(super) fn block_row(address: IpAddr, block: &Block<Detail>) -> DenylistRow<'_> {
     let Block { id, scope, system: _, sanction, until, detail } = block;
-    detail.row((*id, address), (*scope, *sanction), Some(*until))
+    detail.row(*id, address, *scope, *sanction, Some(*until))
 }
 
 pub(in crate::read) fn denied_row(network: IpNet, denied: &Denied) -> DenylistRow<'_> {
     let Denied { block, by: _, until, detail } = denied;
-    detail.row((*block, network.addr()), (scope_of(network), Sanction::Permanent), *until)
+    detail.row(*block, network.addr(), scope_of(network), Sanction::Permanent, *until)
 }
 
 pub(super) fn scope_of(network: IpNet) -> Scope {
@@ -472,8 +472,8 @@ pub(super) fn scope_of(network: IpNet) -> Scope {
 impl Detail {
     fn row(
         &self,
-        (block, address): (BlockId, IpAddr),
-        (scope, sanction): (Scope, Sanction),
+        block: BlockId, address: IpAddr,
+        scope: Scope, sanction: Sanction,
         until: Option<Timestamp>,
     ) -> DenylistRow<'_> {
         let Self { since, block_count, reason, by, log_index } = self;

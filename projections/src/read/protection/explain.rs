@@ -92,13 +92,13 @@ impl ReadModels {
     /// Explains an address, and one of its ports if `port` is set. It walks all notes, so it is
     /// only for administrators' requests.
     pub fn explain(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> Explanation<'_> {
-        self.explain_with((address, port), LocalFacts::default(), now)
+        self.explain_with(address, port, LocalFacts::default(), now)
     }
 
     /// The same with data that only the answering host has.
     pub fn explain_with(
         &self,
-        (address, port): (IpAddr, Option<u16>),
+        address: IpAddr, port: Option<u16>,
         here: LocalFacts,
         now: Timestamp,
     ) -> Explanation<'_> {

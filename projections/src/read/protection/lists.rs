@@ -256,7 +256,7 @@ impl ReadModels {
     pub fn would_drop(
         &self,
         address: IpAddr,
-        (list, networks): (AddressList, &[IpNet]),
+        list: AddressList, networks: &[IpNet],
         now: Timestamp,
     ) -> bool {
         let around = networks.iter().filter(|network| network.contains(&address));

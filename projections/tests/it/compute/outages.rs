@@ -44,7 +44,7 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
     assert!(outage.is_observed && outage.lost_since.is_some_and(|since| since < outage.from), "{outage:?}");
     assert_eq!(record.calls_cut, Some(2));
     let month = cluster.state().usage().month_at(now);
-    let down = cluster.state().downtime(month, (SYSTEM, cluster.pbx), now);
+    let down = cluster.state().downtime(month, SYSTEM, cluster.pbx, now);
     assert_eq!((down.unplanned, down.planned), (record.length(now), Duration::ZERO));
 }
 
@@ -60,7 +60,7 @@ fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
     let (records, now) = (cluster.outages(), cluster.world.now);
     let causes = Vec::from_iter(records.iter().map(|record| (record.outage.cause, record.outage.lost_since)));
     assert_eq!(causes, [(OutageCause::Stopped, None), (OutageCause::Move, None)]);
-    let down = cluster.state().downtime(cluster.state().usage().month_at(now), (SYSTEM, cluster.pbx), now);
+    let down = cluster.state().downtime(cluster.state().usage().month_at(now), SYSTEM, cluster.pbx, now);
     assert_eq!((down.planned, down.stopped), (records[1].length(now), records[0].length(now)));
     assert_eq!(down.availability(down.planned * 3), Some(0.75));
 }
@@ -73,7 +73,7 @@ fn a_server_of_a_silent_host_is_unknown_and_not_up() {
     cluster.lose(ONE);
     cluster.world.pass(100);
     let now = cluster.world.now;
-    let down = cluster.state().downtime(cluster.state().usage().month_at(now), (SYSTEM, cluster.pbx), now);
+    let down = cluster.state().downtime(cluster.state().usage().month_at(now), SYSTEM, cluster.pbx, now);
     assert!(down.unplanned.is_zero() && Duration::from_secs(100) <= down.unknown, "{down:?}");
 }
 

@@ -43,7 +43,7 @@ impl Cluster {
                 return None;
             };
             let EngineRequest::HideResets(HiddenResets { closing_ports, seconds, .. }) =
-                resets::before(self.state(), (planned, order), |_| ports.to_vec())?
+                resets::before(self.state(), planned, order, |_| ports.to_vec())?
             else {
                 panic!("another request")
             };

@@ -238,7 +238,7 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         let row = ServerUsage { subject: cluster.server("a").subject(), until: then, usage };
         cluster.ask_about_acme(CustomerCommand::Suspend(String::new()));
         let removed_at = cluster.remove_acme();
-        let stopped = cluster.state().downtime(month, ("acme", server), cluster.world.now).stopped;
+        let stopped = cluster.state().downtime(month, "acme", server, cluster.world.now).stopped;
         assert!(cluster.state().retention_in_folder(server, "acme").is_some());
         if has_namesake {
             cluster.add_customer("acme");
@@ -255,7 +255,7 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         assert_eq!(state.returned_as("acme", cluster.world.now), None);
         assert!(state.outages().all().any(|record| record.outage.subject.id == server));
         assert!(!stopped.is_zero());
-        assert_eq!(state.downtime(month, (name, server), cluster.world.now).stopped, stopped);
+        assert_eq!(state.downtime(month, name, server, cluster.world.now).stopped, stopped);
         let bill = state.usage().month_with(month, [row].into_iter());
         let payer = state.usage().customer_of(&bill[0].subject).unwrap();
         assert_eq!((bill[0].subject.customer.as_str(), payer.id, payer.is_removed), (name, id, false));

@@ -27,7 +27,7 @@ fn reading(seconds: u64) -> [Reading; 1] {
 /// A reading at this time and this uptime of one boot.
 fn advance(meter: &mut Meter, ran: u64, wall: Timestamp, uptime: u64) {
     let clocks = Clocks { wall, boot: "one", uptime: Duration::from_secs(uptime) };
-    meter.advance(&reading(ran), clocks, (Calendar::UTC, Day(0)));
+    meter.advance(&reading(ran), clocks, Calendar::UTC, Day(0));
 }
 
 fn days(meter: &Meter) -> Vec<(u32, Usage)> {
@@ -88,7 +88,7 @@ fn of_a_reboot_only_the_uptime_is_billed() {
     let (mut meter, noon) = (Meter::default(), Timestamp::from_seconds(86_400 * 100).after(12 * HOUR));
     advance(&mut meter, 100, noon, 100);
     let clocks = Clocks { wall: noon.after(40 * 24 * HOUR), boot: "two", uptime: HOUR };
-    meter.advance(&reading(5), clocks, (Calendar::UTC, Day(0)));
+    meter.advance(&reading(5), clocks, Calendar::UTC, Day(0));
     let [(100, _), (140, usage)] = days(&meter)[..] else { panic!("{meter:?}") };
     assert_eq!(usage.disk_kib_seconds, 3_600 * 2_048);
 }
@@ -107,7 +107,7 @@ fn days_and_months_begin_in_the_time_zone_of_the_provider() {
         meter.advance(
             &reading(uptime.as_secs()),
             Clocks { wall, boot: "one", uptime },
-            (book.calendar(), Day(0)),
+            book.calendar(), Day(0),
         );
     }
     let months =

@@ -38,7 +38,7 @@ impl Lan {
                     AgentAction::Send(name, frame) => {
                         let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
                         if let Some(frame) = heard.or(looped) {
-                            self.agent.hear((name, &frame), &self.held, self.now, &mut acts);
+                            self.agent.hear(name, &frame, &self.held, self.now, &mut acts);
                         }
                     }
                     AgentAction::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.server, self.now),

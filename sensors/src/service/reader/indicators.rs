@@ -73,7 +73,7 @@ impl Reader {
     pub(super) fn note_not_registered(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
-        (request, status): (&Request, u16),
+        request: &Request, status: u16,
         is_known_source: impl Fn() -> bool,
     ) {
         let message = transit.message;

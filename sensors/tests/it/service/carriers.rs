@@ -48,7 +48,7 @@ fn calls_that_a_carrier_refuses_count_as_failed_whatever_the_caller_hears() {
     let (mut host, [phone]) = (Host::with_twin(), office(1));
     host.sign_on(&[phone], 3_600);
     for (number, status) in [(1, 486), (2, 403), (3, 403), (4, 403), (5, 403)] {
-        let challenged = host.reach(CARRIER, ("INVITE", number), &[]);
+        let challenged = host.reach(CARRIER, "INVITE", number, &[]);
         host.answer(&challenged, 407, &[]);
         host.dial_out(number, status);
         host.dial((phone.at, phone.user), number, 480);
@@ -68,7 +68,7 @@ fn neither_a_phone_nor_the_target_of_a_relayed_call_is_a_carrier() {
         let relayed =
             [("Via", &*format!("SIP/2.0/UDP a;branch=z9hG4bK{number}, SIP/2.0/UDP b;branch=z9hG4bKb"))];
         for sent in
-            [host.reach(phone.at, ("INVITE", number), &[]), host.reach(CARRIER, ("INVITE", number), &relayed)]
+            [host.reach(phone.at, "INVITE", number, &[]), host.reach(CARRIER, "INVITE", number, &relayed)]
         {
             host.answer(&sent, 503, &[]);
         }
@@ -96,10 +96,10 @@ fn a_carrier_that_had_answered_checks_is_silent_after_ten_seconds_and_two_packet
 fn a_call_without_any_response_fails_while_one_that_is_tried_does_not() {
     let mut host = Host::with_twin();
     host.dial_out(1, 200);
-    let tried = host.reach(CARRIER, ("INVITE", 2), &[]);
+    let tried = host.reach(CARRIER, "INVITE", 2, &[]);
     host.answer(&tried, 100, &[]);
     assert_eq!(repeat_unanswered(&mut host, &tried), Works);
-    let lost = host.reach(CARRIER, ("INVITE", 3), &[]);
+    let lost = host.reach(CARRIER, "INVITE", 3, &[]);
     assert_eq!(repeat_unanswered(&mut host, &lost), fails(Silent));
     assert_eq!(host.summary().failed_percent, Some(50));
     host.dial_out(4, 486);

@@ -291,7 +291,7 @@ impl Host {
     pub(super) fn reach(
         &mut self,
         to: SocketAddrV4,
-        (method, user): (&str, u32),
+        method: &str, user: u32,
         more: &[(&str, &str)],
     ) -> Sent {
         self.ask_for(&format!("sip:{user}@{}", to.ip()), (PBX, to), method, more)
@@ -299,21 +299,21 @@ impl Host {
 
     /// A call of the system to its carrier, and the response.
     pub(super) fn dial_out(&mut self, number: u32, status: u16) {
-        let sent = self.reach(CARRIER, ("INVITE", 1_632_960_000 + number), &[CREDENTIALS]);
+        let sent = self.reach(CARRIER, "INVITE", 1_632_960_000 + number, &[CREDENTIALS]);
         self.answer(&sent, status, &[]);
     }
 
     /// The system sends OPTIONS to these phones, and they answer.
     pub(super) fn check(&mut self, phones: &[Device]) {
         for phone in phones {
-            let sent = self.reach(phone.at, ("OPTIONS", phone.user.into()), &[]);
+            let sent = self.reach(phone.at, "OPTIONS", phone.user.into(), &[]);
             self.answer(&sent, 200, &[]);
         }
     }
 
     /// The system sends OPTIONS to these phones twice in vain, and twelve seconds pass.
     pub(super) fn check_unanswered(&mut self, phones: &[Device]) -> Summary {
-        let ask = |phone: &Device| self.reach(phone.at, ("OPTIONS", phone.user.into()), &[]);
+        let ask = |phone: &Device| self.reach(phone.at, "OPTIONS", phone.user.into(), &[]);
         let sent = Vec::from_iter(phones.iter().map(ask));
         self.after(2);
         sent.iter().for_each(|sent| self.repeat(sent));
@@ -342,14 +342,14 @@ impl Host {
     }
 
     /// The sequence number and the acknowledgement of the next segment.
-    pub(super) fn numbers(&self, (from, to): (SocketAddrV4, SocketAddrV4)) -> (u32, u32) {
+    pub(super) fn numbers(&self, from: SocketAddrV4, to: SocketAddrV4) -> (u32, u32) {
         let next = |ends| self.connections.get(&ends).copied().unwrap_or(0);
         (next((from, to)), next((to, from)))
     }
 
     pub(super) fn segment(&mut self, (from, to): (SocketAddrV4, SocketAddrV4), flags: u8, payload: &[u8]) {
         let end = |end: SocketAddrV4| (end.ip().octets(), end.port());
-        let numbers = self.numbers((from, to));
+        let numbers = self.numbers(from, to);
         self.wire.frame(&packet((end(from), end(to)), numbers, flags, payload));
         let length = payload.len() as u32 + u32::from(flags & SYN != 0);
         self.connections.entry((from, to)).and_modify(|next| *next += length);

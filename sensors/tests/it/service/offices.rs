@@ -48,7 +48,7 @@ fn one_unanswered_packet_makes_no_phone_unreachable() {
     let (mut host, [phone]) = (host(), office(1));
     host.sign_on(&[phone], 3_600);
     host.check(&[phone]);
-    host.reach(phone.at, ("OPTIONS", 100), &[]);
+    host.reach(phone.at, "OPTIONS", 100, &[]);
     assert_eq!(host.after(60).unreachable, 0);
 }
 

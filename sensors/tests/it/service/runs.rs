@@ -96,7 +96,7 @@ fn only_the_connections_that_the_server_had_are_dead_until_it_resets_them() {
     next.sign_on_over_tcp(&office::<1>(2));
     assert_eq!(next.dead_peers(), [kept.at.to_string()]);
     let dead = next.tracker.dead_connections(&SYSTEM)[0];
-    assert_eq!((dead.sequence, dead.acknowledged), host.numbers((PBX, kept.at)));
+    assert_eq!((dead.sequence, dead.acknowledged), host.numbers(PBX, kept.at));
     next.segment((PBX, kept.at), ACK, b"");
     assert_eq!(next.dead_peers().len(), 1, "the ACK that wakes it is no sign of life");
     next.segment((PBX, kept.at), RST, b"");

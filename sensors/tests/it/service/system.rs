@@ -34,7 +34,7 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
     assert_eq!(ask_unanswered(&mut host, &others, |_| {}).responses, Works);
     host.knock(phone, 600, &[]);
     assert_eq!(host.outcomes(120).responses, Works);
-    let asks_itself = |host: &mut Host| drop(host.reach(phone.at, ("OPTIONS", 100), &[]));
+    let asks_itself = |host: &mut Host| drop(host.reach(phone.at, "OPTIONS", 100, &[]));
     assert_eq!(ask_unanswered(&mut host, &[phone], asks_itself).responses, Fails(()));
     host.dial((unknown_source(1), 1), 1, 401);
     host.tracker.restarted(&SYSTEM, host.wire.now);

@@ -113,7 +113,7 @@ impl Week {
         if is_on && (!was_on || phase.is_multiple_of(ANSWERED_EVERY)) {
             self.host.check(&[member.device]);
         } else if !is_on && phase % CHECK_EVERY <= STEP && self.now < member.registered_until {
-            self.host.reach(member.device.at, ("OPTIONS", member.device.user.into()), &[]);
+            self.host.reach(member.device.at, "OPTIONS", member.device.user.into(), &[]);
         }
     }
 
@@ -129,7 +129,7 @@ impl Week {
             return drop(self.host.dial(caller, callee.user.into(), 503));
         }
         let status = [200, 200, 486, 487][self.below(4) as usize];
-        let leg = self.host.reach(callee.at, ("INVITE", callee.user.into()), &[("Session-Expires", "90")]);
+        let leg = self.host.reach(callee.at, "INVITE", callee.user.into(), &[("Session-Expires", "90")]);
         let call = self.host.dial(caller, callee.user.into(), if status == 486 { 100 } else { 180 });
         self.host.answer(&leg, status, &[("Session-Expires", "90")]);
         self.host.answer(&call, status, &[("Session-Expires", "90")]);
@@ -147,7 +147,7 @@ impl Week {
             25..40 => 487,
             _ => 200,
         };
-        let plain = self.host.reach(CARRIER, ("INVITE", number), &[]);
+        let plain = self.host.reach(CARRIER, "INVITE", number, &[]);
         self.host.answer(&plain, 407, &[]);
         self.host.dial_out(number, status);
         self.host.dial((caller.at, caller.user), number, status);

@@ -91,7 +91,7 @@ fn owners_of_tried_accounts(wire: &mut Wire) {
 }
 
 fn stolen_account(wire: &mut Wire) {
-    let phones = office(OFFICE, (20_000, 200), 8);
+    let phones = office(OFFICE, 20_000, 200, 8);
     for hour in 0..8 {
         sign_in(wire, &phones);
         for (number, caller) in phones.iter().enumerate() {
@@ -114,8 +114,8 @@ fn stolen_account(wire: &mut Wire) {
 }
 
 fn wrong_template(wire: &mut Wire) {
-    let working = office(WORKSHOP, (20_000, 100), 30);
-    let new = office(WORKSHOP, (21_000, 300), 15);
+    let working = office(WORKSHOP, 20_000, 100, 30);
+    let new = office(WORKSHOP, 21_000, 300, 15);
     for round in 0..90 {
         if round % 30 == 0 {
             sign_in(wire, &working);

@@ -51,7 +51,7 @@ fn cancelled_calls(wire: &mut Wire) {
 type Planned = (Phone, String, u64);
 
 /// Overlapping calls that begin some seconds apart. Callers without a name send no credentials.
-fn overlapping(wire: &mut Wire, apart: u64, (heard, last): (u16, u16), calls: &[Planned]) {
+fn overlapping(wire: &mut Wire, apart: u64, heard: u16, last: u16, calls: &[Planned]) {
     let mut open: Vec<(u64, Call)> = Vec::new();
     let mut waiting = calls.iter();
     let mut second = 0;
@@ -77,7 +77,7 @@ fn calls_ring_long(wire: &mut Wire) {
     let carrier = phone(CARRIER, 5060, "");
     let delivered = |number: u64| (carrier.clone(), format!("+4822555{number:04}"), 60 + number * 10);
     let calls: Vec<Planned> = (0..12).map(delivered).collect();
-    overlapping(wire, 25, (180, 200), &calls);
+    overlapping(wire, 25, 180, 200, &calls);
     rest(wire, 900);
     for number in 0..12 {
         call(wire, (carrier.at, PBX), &format!("+4822777{number:04}"), (0, 404));
@@ -85,16 +85,16 @@ fn calls_ring_long(wire: &mut Wire) {
     }
     let mut interviews = Vec::new();
     for round in 0..4 {
-        for (interviewer, patience) in office(INSTITUTE, (20_000, 800), 30).into_iter().zip(0..) {
+        for (interviewer, patience) in office(INSTITUTE, 20_000, 800, 30).into_iter().zip(0..) {
             interviews.push((interviewer, format!("0225551{round}{patience:02}"), 60 + patience * 4));
         }
     }
-    overlapping(wire, 2, (180, 200), &interviews);
+    overlapping(wire, 2, 180, 200, &interviews);
 }
 
 fn refused_after_the_announcement(wire: &mut Wire) {
     let caller = phone(HEARS_US_OUT, 5060, "");
     let refused = |number: u64| (caller.clone(), format!("0025290012{number:03}"), 35 + number % 4 * 10);
     let calls: Vec<Planned> = (0..30).map(refused).collect();
-    overlapping(wire, 8, (183, 403), &calls);
+    overlapping(wire, 8, 183, 403, &calls);
 }

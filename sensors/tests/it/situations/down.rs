@@ -44,8 +44,8 @@ pub(super) const SITUATIONS: [Situation; 3] = [
 ];
 
 fn system_restarts(wire: &mut Wire) {
-    let hotel = office(HOTEL, (20_000, 100), 28);
-    let shop = office(NEW_SHOP, (30_000, 500), 24);
+    let hotel = office(HOTEL, 20_000, 100, 28);
+    let shop = office(NEW_SHOP, 30_000, 500, 24);
     for _hour in 0..2 {
         sign_in(wire, &hotel);
         rest(wire, 1_800);
@@ -57,7 +57,7 @@ fn system_restarts(wire: &mut Wire) {
                 let plain = wire.register(phone, None);
                 // Linux reports a closed port to the same address only once a second.
                 if iteration == 0 {
-                    send_undelivered(wire, (phone.at, PBX), &plain, (SYSTEM, Unreachable::Port));
+                    send_undelivered(wire, (phone.at, PBX), &plain, SYSTEM, Unreachable::Port);
                 } else {
                     wire.send(phone.at, PBX, &plain);
                 }
@@ -70,7 +70,7 @@ fn system_restarts(wire: &mut Wire) {
 }
 
 fn rack_without_power(wire: &mut Wire) {
-    let phones: Vec<Phone> = SITES.iter().flat_map(|site| office(*site, (20_000, 400), 20)).collect();
+    let phones: Vec<Phone> = SITES.iter().flat_map(|site| office(*site, 20_000, 400, 20)).collect();
     for _round in 0..8 {
         for system in RACK {
             for (number, phone) in phones.iter().enumerate() {
@@ -78,7 +78,7 @@ fn rack_without_power(wire: &mut Wire) {
                 let plain = wire.register(phone, None);
                 let lamp = first("SUBSCRIBE", way.0, (way.1, "400"), wire.fresh());
                 if number % 20 == 0 {
-                    send_undelivered(wire, way, &plain, (ROUTER, Unreachable::Host));
+                    send_undelivered(wire, way, &plain, ROUTER, Unreachable::Host);
                 } else {
                     wire.send(way.0, way.1, &plain);
                 }

@@ -72,7 +72,7 @@ fn forged(number: u32) -> SocketAddrV4 {
 }
 
 fn forged_calls(wire: &mut Wire) {
-    let phones = office(OFFICE, (20_000, 100), 6);
+    let phones = office(OFFICE, 20_000, 100, 6);
     sign_in(wire, &phones);
     call(wire, (PBX, sip_at(CARRIER)), "+4822555010", (5, 200));
     rest(wire, 300);

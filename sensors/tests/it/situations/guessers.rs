@@ -115,7 +115,7 @@ fn talkative_proxies(wire: &mut Wire) {
     let headers: Vec<(String, String)> = (0..80)
         .map(|hop| ("X-Proxy-Trace".to_owned(), format!("hop={hop}; {}", "seen=yes; ".repeat(10))))
         .collect();
-    let phones = office(HOSTED, (20_000, 100), 40);
+    let phones = office(HOSTED, 20_000, 100, 40);
     for _round in 0..5 {
         for phone in &phones {
             register_behind(wire, phone, &headers, PASSWORD);

@@ -39,7 +39,7 @@ pub(super) const SITUATIONS: [Situation; 2] = [
 ];
 
 fn computer_tries_prefixes(wire: &mut Wire) {
-    let phones = office(AGENCY, (20_000, 100), 10);
+    let phones = office(AGENCY, 20_000, 100, 10);
     let computer = phone(AGENCY, 51_000, "x").at;
     for _round in 0..3 {
         sign_in(wire, &phones);
@@ -53,7 +53,7 @@ fn computer_tries_prefixes(wire: &mut Wire) {
 }
 
 fn computer_sends_rubbish(wire: &mut Wire) {
-    let phones = office(LAWYERS, (20_000, 100), 8);
+    let phones = office(LAWYERS, 20_000, 100, 8);
     sign_in(wire, &phones);
     for number in 0..400_u16 {
         let computer = phone(LAWYERS, 52_000 + number, "x").at;

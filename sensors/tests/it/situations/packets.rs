@@ -17,7 +17,7 @@ pub(super) enum Unreachable {
 }
 
 /// Sends a datagram that cannot be delivered, and the ICMP error about it.
-pub(super) fn send_undelivered(wire: &mut Wire, way: Way, payload: &[u8], (by, why): (Address, Unreachable)) {
+pub(super) fn send_undelivered(wire: &mut Wire, way: Way, payload: &[u8], by: Address, why: Unreachable) {
     wire.send(way.0, way.1, payload);
     let lost = ipv4(way.0, way.1, payload);
     let mut message = vec![3, why as u8, 0, 0, 0, 0, 0, 0];

@@ -68,7 +68,7 @@ pub(super) const SITUATIONS: [Situation; 6] = [
 ];
 
 fn carrier_that_the_system_calls(wire: &mut Wire) {
-    sign_in(wire, &office(OFFICE, (20_000, 200), 12));
+    sign_in(wire, &office(OFFICE, 20_000, 200, 12));
     for customer in 0..6 {
         call(wire, (PBX, sip_at(CARRIER)), &format!("+4822111200{customer}"), (8, 200));
         rest(wire, 90);
@@ -131,7 +131,7 @@ fn guest_with_an_old_password(wire: &mut Wire) {
 }
 
 fn business_abroad(wire: &mut Wire) {
-    sign_in(wire, &office(OFFICE, (20_000, 200), 3));
+    sign_in(wire, &office(OFFICE, 20_000, 200, 3));
     for number in 0..8 {
         call(wire, (sip_at(CARRIER), PBX), &format!("+4822555010{number}"), (12, 200));
         call(wire, (PBX, sip_at(BRANCH)), &format!("+4930555020{number}"), (9, 200));

@@ -70,7 +70,7 @@ fn returns(wire: &mut Wire, times: u32, mut play: impl FnMut(&mut Wire)) {
 
 fn released_searcher(wire: &mut Wire) {
     wire.engine.set_enforcing(true);
-    sign_in(wire, &office(OFFICE, (20_000, 100), 5));
+    sign_in(wire, &office(OFFICE, 20_000, 100, 5));
     let mut extension = 200;
     returns(wire, 4, |wire| {
         wire.engine.mark_unblocked(SEARCHER.into());

@@ -86,7 +86,7 @@ fn long_invite(wire: &mut Wire, caller: &Phone, authorization: Option<&str>) -> 
 }
 
 fn reports_in_pieces(wire: &mut Wire) {
-    let callers = office(CALL_CENTRE, (42_000, 700), 25);
+    let callers = office(CALL_CENTRE, 42_000, 700, 25);
     for _call in 0..4 {
         for caller in &callers {
             let [there, back] = ways(caller);

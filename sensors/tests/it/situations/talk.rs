@@ -31,7 +31,7 @@ pub(super) const fn row<const N: usize>(from: Address) -> [Address; N] {
 }
 
 /// Phones behind one address, each with its own port.
-pub(super) fn office(address: Address, (port, user): (u16, u16), count: u16) -> Vec<Phone> {
+pub(super) fn office(address: Address, port: u16, user: u16, count: u16) -> Vec<Phone> {
     (0..count).map(|number| phone(address, port + number, &(user + number).to_string())).collect()
 }
 

@@ -43,7 +43,7 @@ pub(super) const SITUATIONS: [Situation; 2] = [
 ];
 
 fn sixty_addresses(wire: &mut Wire) {
-    let phones = office(OFFICE, (20_000, 100), 20);
+    let phones = office(OFFICE, 20_000, 100, 20);
     for _renewal in 0..6 {
         sign_in(wire, &phones);
         rest(wire, 600);

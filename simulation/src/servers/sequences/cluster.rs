@@ -462,7 +462,7 @@ impl Cluster {
 
     fn append(&mut self, command: &Command, events: Vec<Event>) {
         self.news.extend(events.iter().cloned());
-        let envelope = command.envelope(events, (&self.model, self.clock()), &mut Salt::default);
+        let envelope = command.envelope(events, &self.model, self.clock(), &mut Salt::default);
         self.views.evolve(self.model.applied().next(), &envelope);
         self.model.evolve(self.model.applied().next(), &envelope);
         if self.model.applied().get().is_multiple_of(SAVED_EVERY) {

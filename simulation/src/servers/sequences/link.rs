@@ -138,7 +138,7 @@ impl World {
             RemoteStep::InRepository(_, request) => self.use_repository(host, request).map(Some),
             _ if !self.reaches_site(host) => Err(problem(ProblemCode::TargetUnreachable)),
             RemoteStep::Send { transfer, manifest, store, keep, .. } => {
-                self.send(host, &transfer, &manifest, (store, keep)).map(Some)
+                self.send(host, &transfer, &manifest, store, keep).map(Some)
             }
             RemoteStep::Fetch { transfer, is_last, .. } => self.fetch(host, &transfer, is_last),
         }
@@ -178,7 +178,7 @@ impl World {
         host: HostId,
         transfer: &TransferRequest,
         manifest: &Manifest,
-        (store, keep): (StoreKind, u16),
+        store: StoreKind, keep: u16,
     ) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
         if !self.source.state_at(host).returned_from(SITE).is_empty() {

@@ -146,6 +146,6 @@ impl World {
         let first =
             self.source.state().networks().next().filter(|_| point.profile.addresses().next().is_none());
         let nic = NicRequest { network: first.map(|network| network.name.clone()), ..NicRequest::default() };
-        Some(self.restore_as(Side::Source, &point, name, (Some(nic), false)).map_or(id, |(_, new)| new))
+        Some(self.restore_as(Side::Source, &point, name, Some(nic), false).map_or(id, |(_, new)| new))
     }
 }

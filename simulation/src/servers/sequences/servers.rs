@@ -51,7 +51,7 @@ impl World {
     pub(super) fn add(
         &mut self,
         side: Side,
-        (name, line): (&str, &str),
+        name: &str, line: &str,
         command: ComputeCommand,
     ) -> Option<ServerKey> {
         self.ask(side, line, command).ok()?;
@@ -86,7 +86,7 @@ impl World {
         );
         let new = NewServer { host, pool, customer: Some(customer.to_owned()), nic, ..new };
         let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
-        let server = self.add(Side::Source, (&name, &line), command(new, Vec::new(), None))?;
+        let server = self.add(Side::Source, &name, &line, command(new, Vec::new(), None))?;
         self.give_own_trunk(server);
         Some(())
     }
@@ -95,7 +95,7 @@ impl World {
         let ((side, server_record), with_trunks) = (choice.any_server(self)?, choice.chance(150));
         let name = self.free_name(side, choice)?;
         let line = format!("server clone {} {name}{}", server_record.profile.name, option("with-trunks", with_trunks));
-        let server = self.add(side, (&name, &line), messages::clone(server_record.id, name.clone(), with_trunks))?;
+        let server = self.add(side, &name, &line, messages::clone(server_record.id, name.clone(), with_trunks))?;
         self.note_clone(server, (side, server_record.id), with_trunks);
         self.note_ports_of_copy(server, &server_record.profile, Some((side, server_record.id)));
         Some(())
@@ -109,7 +109,7 @@ impl World {
             .free_name(side, choice)
             .map(|free| if is_taken { free } else { point.profile.name.clone() })?;
         let nic = (!choice.chance(150)).then(NicRequest::default);
-        self.restore_as(side, &point, name, (nic, choice.chance(100))).map(drop)
+        self.restore_as(side, &point, name, nic, choice.chance(100)).map(drop)
     }
 
     pub(super) fn restore_as(
@@ -117,7 +117,7 @@ impl World {
         side: Side,
         point: &RecoveryPoint,
         name: String,
-        (nic, with_trunks): (Option<NicRequest>, bool),
+        nic: Option<NicRequest>, with_trunks: bool,
     ) -> Option<ServerKey> {
         let network = nic.iter().flat_map(|nic| &nic.network).map(|name| format!(" --network {name}"));
         let options = String::from_iter(network)
@@ -125,7 +125,7 @@ impl World {
             + &option("with-trunks", with_trunks);
         let (command, form) = messages::restore(point, name.clone(), nic, with_trunks);
         let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
-        let server = self.add(side, (&name, &line), command)?;
+        let server = self.add(side, &name, &line, command)?;
         self.note_copy(server, (side, point.server), &point.profile, with_trunks);
         let is_found = self.state(side).facts(point).is_none_or(|facts| facts.is_found);
         self.note_inherited_grants(server, (side, point.server), is_found.then_some(&point.profile));
@@ -156,7 +156,7 @@ impl World {
             IncomingServer { spec: spec.clone(), name: Some(name.clone()), customer: None, nic, is_on: true };
         let line =
             format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
-        let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;
+        let server = self.add(side, &name, &line, messages::import(new, manifest.id, with_trunks))?;
         let place = self.server(server)?.place.clone();
         self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
         self.note_copy(server, (from, manifest.id), &spec, with_trunks);

@@ -59,7 +59,7 @@ impl Kernel {
         let table_ref = inspect::table_ref(&self.layout);
         for (family, spans) in [(Family::V4, &wanted.spans_v4), (Family::V6, &wanted.spans_v6)] {
             let set = SetId::new(List::FeedNets, family);
-            plan_ranges((&mut self.netlink, table_ref), set, &Ranges::of_spans(spans), edits)?;
+            plan_ranges(&mut self.netlink, table_ref, set, &Ranges::of_spans(spans), edits)?;
         }
         let samples = self.feeds.load.as_ref().map(FeedLoad::samples).unwrap_or_default();
         for sample in samples {
@@ -119,9 +119,9 @@ impl Kernel {
 impl FeedLoad {
     /// What is different, as far as one piece goes: what goes and what comes, of each family.
     fn piece(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
-        let v4 = compare((&self.from.v4, &self.to.v4), &mut self.v4, PIECE);
+        let v4 = compare(&self.from.v4, &self.to.v4, &mut self.v4, PIECE);
         let left = PIECE.saturating_sub(v4.gone.len() + v4.new.len());
-        let v6 = compare((&self.from.v6, &self.to.v6), &mut self.v6, left);
+        let v6 = compare(&self.from.v6, &self.to.v6, &mut self.v6, left);
         let of_both = [(Family::V4, v4), (Family::V6, v6)].into_iter();
         let steps = of_both.flat_map(|(family, Difference { gone, new })| {
             let set = SetId::new(List::Feeds, family);
@@ -152,7 +152,7 @@ struct Difference {
 
 /// Goes on comparing two lists in order, until so many addresses are different.
 fn compare<N: Copy + Ord + Into<u128>>(
-    (from, to): (&[N], &[N]),
+    from: &[N], to: &[N],
     compared: &mut Compared,
     most: usize,
 ) -> Difference {
@@ -191,7 +191,7 @@ mod tests {
         let (from, to) = (&[1_u32, 2, 4, 9][..], &[2, 3, 4, 5, 6][..]);
         let (mut compared, mut gone, mut new) = (Compared::default(), Vec::new(), Vec::new());
         for most in [1, 2, 1, 9] {
-            let difference = compare((from, to), &mut compared, most);
+            let difference = compare(from, to, &mut compared, most);
             assert!(difference.gone.len() + difference.new.len() <= most);
             gone.extend(difference.gone);
             new.extend(difference.new);

@@ -14,7 +14,7 @@ impl Kernel {
     /// Blocks a pair, unless its source is allowed.
     pub(super) fn plan_pair(&self, pair: Pair, lasts: Duration, batch: &mut Batch) {
         if let Some((set, single)) = element(pair) {
-            self.plan_timed(set.list, (pair.source, single), lasts, batch);
+            self.plan_timed(set.list, pair.source, single, lasts, batch);
         }
     }
 

@@ -191,8 +191,8 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
 /// Makes the machine's disk from the one that came in the archive.
 fn finish_machine(draft: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
     match [RAW_DISK, DISK].map(|name| draft.join(name).exists()) {
-        [true, false] => convert::in_draft((RAW_DISK, "raw"), draft, disk_bytes, context),
-        [false, true] => convert::in_draft((DISK, "qcow2"), draft, disk_bytes, context),
+        [true, false] => convert::in_draft(RAW_DISK, "raw", draft, disk_bytes, context),
+        [false, true] => convert::in_draft(DISK, "qcow2", draft, disk_bytes, context),
         _ => Err(invalid(format!("the archive of a virtual machine needs either {RAW_DISK} or {DISK}"))),
     }
 }

@@ -136,7 +136,7 @@ fn sets(routing: &Routing) -> String {
 
 /// The rules that give a packet which passes `test` another `sport` or `dport`, and go on with
 /// `then`. Changing the port would turn UDP's "no checksum" into a wrong one.
-fn rewrite(forward: &Forward, test: &str, (field, port): (&str, u16), then: &str) -> String {
+fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) -> String {
     let set = format!("{} {field} set {port}", forward.protocol.name());
     match forward.protocol {
         _ if forward.to_port == forward.ports.first => format!("{test} {then}\n"),
@@ -159,7 +159,7 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
                 .filter(|(other_protocol, port)| *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port));
             let kept = String::from_iter(own.map(|(_, port)| format!("{protocol} dport {port} accept\n")));
             let rules =
-                rewrite(forward, "", ("dport", forward.to_port), &format!("ip daddr set {address} {then}"));
+                rewrite(forward, "", "dport", forward.to_port, &format!("ip daddr set {address} {then}"));
             text += &format!("chain {chain} {{\n{kept}{rules}}}\n");
             addresses.entry(outside.address).or_default().push((forward, chain));
         }
@@ -220,7 +220,7 @@ fn chains_of(server: &ForwardedServer) -> String {
         String::from_iter(forwards.iter().map(|forward| {
             let test = format!("{} {field} {}", forward.protocol.name(), forward.to_ports());
             if is_rewritten {
-                rewrite(forward, &test, (field, forward.ports.first), then)
+                rewrite(forward, &test, field, forward.ports.first, then)
             } else {
                 format!("{test} {then}\n")
             }

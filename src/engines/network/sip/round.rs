@@ -265,7 +265,7 @@ impl<'a> Exchange<'a> {
     /// Sends the request, and gives the socket back if that has worked.
     fn send(&self, socket: OwnedFd, transport: &str) -> Option<OwnedFd> {
         let from = net::getsockname(&socket).ok()?.try_into().ok()?;
-        let request = options_request((from, self.leg.to()), transport, &self.id);
+        let request = options_request(from, self.leg.to(), transport, &self.id);
         net::send(&socket, request.as_bytes(), SendFlags::NOSIGNAL).ok().map(|_| socket)
     }
 

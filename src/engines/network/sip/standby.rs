@@ -60,7 +60,7 @@ impl Question {
         socket.set_nonblocking(true)?;
         socket.connect(to)?;
         let id = format!("standby{:x}", now.as_nanos());
-        let request = options_request((socket.local_addr()?, to), "UDP", &id);
+        let request = options_request(socket.local_addr()?, to, "UDP", &id);
         Ok(Self { socket, request, sent_at: now })
     }
 

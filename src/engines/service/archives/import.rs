@@ -82,14 +82,14 @@ impl Service {
     /// `disk_bytes` is the most that the server may need.
     pub(super) fn import(
         &self,
-        (pool, disk_bytes): (&str, Option<u64>),
+        pool: &str, disk_bytes: Option<u64>,
         epoch_token: EpochToken,
         sent: ArchiveContents,
         session: &Session,
     ) -> Result<(), Problem> {
         self.imports.open(epoch_token)?;
         let result = self.while_wanted(epoch_token, session, |context| {
-            let result = self.receive_volume((pool, disk_bytes), (epoch_token, sent), session, context);
+            let result = self.receive_volume(pool, disk_bytes, epoch_token, sent, session, context);
             if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
                 // An upload cannot be repeated from here, but the user's next one finds this room.
                 self.evict_cached_images(pool, 0);
@@ -176,8 +176,8 @@ impl Service {
 
     fn receive_volume(
         &self,
-        (pool, disk_bytes): (&str, Option<u64>),
-        (epoch_token, sent): (EpochToken, ArchiveContents),
+        pool: &str, disk_bytes: Option<u64>,
+        epoch_token: EpochToken, sent: ArchiveContents,
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {

@@ -67,7 +67,7 @@ impl Service {
         }
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
         records::write(&Mark::Arriving.path(&server_dir), &(epoch_token.epoch, 0))?;
-        let received = with_link(session, |link, pumps| self.receive_over(link, pumps, (epoch_token, definition)));
+        let received = with_link(session, |link, pumps| self.receive_over(link, pumps, epoch_token, definition));
         received.and(self.settle_arrival(&server_dir))
     }
 
@@ -75,7 +75,7 @@ impl Service {
         &self,
         link: &Link<'_>,
         pumps: &Pumps<'_, '_>,
-        (epoch_token, definition): (EpochToken, &RunConfig),
+        epoch_token: EpochToken, definition: &RunConfig,
     ) -> Result<(), Problem> {
         let (server_dir, context, never_cancel) = (self.server_dirs.of(epoch_token.server), CallContext::default(), || Ok(()));
         let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(unexpected_message()) };

@@ -137,7 +137,7 @@ impl Hooks {
                 all.iter_mut().filter(|(_, attempts)| attempts.running.is_none() && attempts.result != Some(Ok(())));
             if let Some((claim, attempts)) = waiting.min_by_key(|(_, attempts)| attempts.failures)
                 && running < MAX_RUNNING
-                && pace.allows(now, (running, routing.failing_hosts.saturating_add(1)), attempts.failures == 0)
+                && pace.allows(now, running, routing.failing_hosts.saturating_add(1), attempts.failures == 0)
             {
                 let context = CallContext::default();
                 pace.start(now);

@@ -19,7 +19,7 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Whether a further run may start. `hosts` repeat the hook, this one included.
-    pub(super) fn allows(self, now: Duration, (running, hosts): (usize, u32), is_untried: bool) -> bool {
+    pub(super) fn allows(self, now: Duration, running: usize, hosts: u32, is_untried: bool) -> bool {
         let Some((first, last)) = self.failed else {
             return self.started_at.is_none_or(|at| at + SPACING <= now);
         };
@@ -46,7 +46,7 @@ mod tests {
     fn requests(addresses: usize, hosts: u32, fault: u64) -> (usize, u64) {
         let (mut pace, mut count, mut left, mut now) = (Pace::default(), 0, addresses, Duration::ZERO);
         while 0 < left {
-            if pace.allows(now, (0, hosts), count < addresses) {
+            if pace.allows(now, 0, hosts, count < addresses) {
                 let has_succeeded = fault <= now.as_secs();
                 pace.start(now);
                 pace.end(now, has_succeeded);

@@ -26,7 +26,7 @@ pub(super) type Follower = JoinHandle<(ExitCause, Vec<String>)>;
 pub(super) fn follow(
     runs: Arc<Runs>,
     server_dir: ServerDir,
-    (guest, run): (Box<dyn Guest>, Run),
+    guest: Box<dyn Guest>, run: Run,
 ) -> Result<Follower, Problem> {
     let work = move || {
         let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(server_dir.server, run, change);

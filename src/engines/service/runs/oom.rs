@@ -86,7 +86,7 @@ impl OomKills {
 
     /// Whether lack of memory has ended the run of this process, in the server with this name. That
     /// includes a shell as first process that passes on the kill of its program.
-    pub(super) fn explains(&mut self, (id, name): (u32, &str), cause: ExitCause, ended: Duration) -> bool {
+    pub(super) fn explains(&mut self, id: u32, name: &str, cause: ExitCause, ended: Duration) -> bool {
         self.read_new();
         let is_kill = [ExitCause::Signal(SIGKILL), ExitCause::Exit(128 + SIGKILL)].contains(&cause);
         self.kills.iter().filter(|(at, _)| ended < *at + KILL_LASTS).any(|(_, victim)| match victim {

@@ -29,7 +29,7 @@ impl Service {
         let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
         let Some(store) = pool.inherit(wanted)? else { return Ok(false) };
         if let Some((point, _)) = wanted.keep_as.zip(store.volume(server)?) {
-            self.snapshot_unused(store.as_ref(), (server, point), other_id, context)?;
+            self.snapshot_unused(store.as_ref(), server, point, other_id, context)?;
         }
         store.wipe(server).inspect(|()| manifests::remove(&store.home(), server, None))?;
         let is_kept = store.snapshots(server)?.iter().any(|snapshot| Some(snapshot.point) == wanted.keep_as);
@@ -41,7 +41,7 @@ impl Service {
     fn snapshot_unused(
         &self,
         store: &dyn VolumeStore,
-        (server, point): (ServerId, RecoveryPointId),
+        server: ServerId, point: RecoveryPointId,
         other_id: ServerId,
         context: &CallContext,
     ) -> Result<(), Problem> {

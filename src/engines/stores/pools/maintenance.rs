@@ -302,7 +302,7 @@ impl Pools {
     pub fn replace_disk(
         &self,
         name: &str,
-        (old, new): (&str, &str),
+        old: &str, new: &str,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let pool = self.requested_pool(name)?;

@@ -47,7 +47,7 @@ impl Pools {
             }
             None => Ok(()),
         };
-        let backing = PoolSite::Existing(SharedPool::make(&backing.records, (access, key), admit)?);
+        let backing = PoolSite::Existing(SharedPool::make(&backing.records, access, key, admit)?);
         self.save([others, vec![Record { backing, ..record }]].concat())
     }
 

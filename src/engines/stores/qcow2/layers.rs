@@ -149,7 +149,7 @@ impl Disk {
     pub(super) fn extend(
         mut self,
         files: &Path,
-        (changes, length): (&[Extent<bool>], u64),
+        changes: &[Extent<bool>], length: u64,
         context: &CallContext,
     ) -> io::Result<()> {
         let folder = files.join(FOLDER);

@@ -224,7 +224,7 @@ pub(super) fn read(
         return Err(refuse("it holds two disks"));
     }
     let mut layered = made.into_iter().filter_map(|file| Some((file.layered?, file.length)));
-    layered.try_for_each(|((base, changes), length)| base.extend(folder, (&changes, length), context))
+    layered.try_for_each(|((base, changes), length)| base.extend(folder, &changes, length, context))
 }
 
 fn is_safe_file_name(name: &str) -> bool {

@@ -33,7 +33,7 @@ impl Zfs {
     /// Whether a snapshot of `vps` is an image that has clones.
     pub(super) fn is_image_in_use(
         &self,
-        (server, point): (ServerId, RecoveryPointId),
+        server: ServerId, point: RecoveryPointId,
         mark: &ZfsSnapshot,
     ) -> Result<bool, Problem> {
         // An image's snapshot has the same id for server and point. Any other needs no further

@@ -138,7 +138,7 @@ fn uploads_merge_like_cp(host: &Host) {
     let archive = Layer::default()
         .with(Directory, "./pbx/", "")
         .file("pbx/sip.conf", "three")
-        .owned((9, 0o6711), Regular, "pbx/new/tool", b"tool")
+        .owned(9, 0o6711, Regular, "pbx/new/tool", b"tool")
         .with(Link, "pbx/old/twin", "pbx/new/tool")
         .with(Symlink, "pbx/users", "/nowhere")
         .plain();

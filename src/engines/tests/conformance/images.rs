@@ -60,8 +60,8 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
         .with(EntryType::Link, "d/twin", "d/kept")
         .with(EntryType::Block, "d/disk", "")
         .with(EntryType::Fifo, "d/pipe", "")
-        .owned((70, 0o4750), EntryType::Regular, "d/owned", b"")
-        .owned((70, 0o755), EntryType::Directory, "srv", b"")
+        .owned(70, 0o4750, EntryType::Regular, "d/owned", b"")
+        .owned(70, 0o755, EntryType::Directory, "srv", b"")
         .file("etc/passwd", "pbx:x:70:71::/srv:/bin/sh\n");
     let config = json!({
         "Entrypoint": ["sh", "-c"], "User": "pbx", "WorkingDir": "/srv", "Env": ["GREETING=a \"b\" # c"],
@@ -96,7 +96,7 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
         Layer::default().file("a/.wh...", ""),
         Layer::default().with(EntryType::Link, "twin", format!("{out}/file")),
         Layer::default().with(EntryType::Link, "twin", "../launch.json"),
-        Layer::default().owned((65_536, 0o644), EntryType::Regular, "owner", b""),
+        Layer::default().owned(65_536, 0o644, EntryType::Regular, "owner", b""),
         linked().file("out/file", "the image's\n"),
         linked().with(EntryType::Link, "twin", "out/file"),
     ];

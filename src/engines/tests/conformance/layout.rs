@@ -23,7 +23,7 @@ pub(crate) struct Layer(Vec<u8>);
 impl Layer {
     /// `data` is the target of a link.
     pub(crate) fn with(self, kind: EntryType, path: &str, data: impl AsRef<[u8]>) -> Self {
-        self.owned((0, 0o755), kind, path, data.as_ref())
+        self.owned(0, 0o755, kind, path, data.as_ref())
     }
 
     pub(crate) fn file(self, path: &str, data: impl AsRef<[u8]>) -> Self {
@@ -32,7 +32,7 @@ impl Layer {
 
     pub(crate) fn owned(
         mut self,
-        (id, mode): (u64, u32),
+        id: u64, mode: u32,
         kind: EntryType,
         path: &str,
         mut data: &[u8],

@@ -67,7 +67,7 @@ fn pass(from: &UdpSocket, to: &str, receiver: &UdpSocket, length: usize) -> Stri
 }
 
 /// Each end closes a port, and the other learns that by ICMP. Linux checks sum and quotation.
-fn pass_errors(outside: &Host, (phone, pbx): (&UdpSocket, &UdpSocket)) {
+fn pass_errors(outside: &Host, phone: &UdpSocket, pbx: &UdpSocket) {
     let is_refused = |socket: &UdpSocket| {
         let result = socket.send(b"?").and_then(|_| socket.recv(&mut [0; 4_096]));
         result.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
@@ -117,7 +117,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         assert_eq!(pass(&phone, "198.51.100.1:5070", &pbx, length), to_phone);
         assert_eq!(pass(&pbx, to_phone, &phone, length), "198.51.100.1:5070");
     }
-    pass_errors(&outside, (&phone, &pbx));
+    pass_errors(&outside, &phone, &pbx);
     assert!(pass(&neighbour, to_phone, &phone, 2).starts_with("198.51.100.1:6"), "it has lost the port");
     one.run("nft flush ruleset");
     assert_eq!(pass(&phone, "198.51.100.1:5070", &pbx, 3), to_phone);

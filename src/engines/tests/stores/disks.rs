@@ -112,11 +112,11 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
             ("missing", "/dev/null", "is not a disk"),
             ("/dev/sdx", &new.0, " or missing"),
         ] {
-            let refusal = pools.replace_disk(POOL, (old, new), &context).unwrap_err();
+            let refusal = pools.replace_disk(POOL, old, new, &context).unwrap_err();
             assert!(refusal.detail.contains(words), "{refusal}");
         }
         for _ in 0..2 {
-            pools.replace_disk(POOL, ("missing", &new.0), &context).unwrap();
+            pools.replace_disk(POOL, "missing", &new.0, &context).unwrap();
         }
         assert_eq!(pools.examine(POOL), Some((vec![], None)));
         power_off(pools, [first]);
@@ -184,7 +184,7 @@ fn a_mirror_of_zfs_that_lacks_a_disk_is_noticed_and_gets_another() {
         let (pools, new, context) = (make(StoreKind::Zfs, "tank"), Disk::new("c"), CallContext::default());
         sh("zpool offline tank /mnt/b");
         assert_eq!(flaws(&pools), [PoolFlaw::FailingDisk(None)]);
-        pools.replace_disk(POOL, ("missing", &new.0), &context).unwrap();
+        pools.replace_disk(POOL, "missing", &new.0, &context).unwrap();
         pools.scrub(POOL, &context).unwrap();
         assert_eq!(flaws(&pools), []);
     });

@@ -85,7 +85,7 @@ async fn through_proxy(
 }
 
 /// One attempt with a fault. Both services run afterwards.
-async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, (fault, place): (Fault, usize)) {
+async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, fault: Fault, place: usize) {
     let timeout = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
     let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(timeout));
     let is_at_end = matches!(fault, Fault::CutAtEnd | Fault::KillTargetAtEnd);
@@ -140,7 +140,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
             let place = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
             let data = a.change(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
             let shipment = shipment(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
-            attempt(&mut a, &mut b, &shipment, (fault, place)).await;
+            attempt(&mut a, &mut b, &shipment, fault, place).await;
             let transfer = a
                 .ship(&b, &shipment)
                 .await

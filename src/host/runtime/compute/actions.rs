@@ -324,7 +324,7 @@ async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_reque
         let addresses = Vec::from_iter(server.profile.addresses().map(|address| address.address));
         engines.sensors.get().map(|sensors| sensors.connected_ports(&addresses)).unwrap_or_default()
     };
-    let request = resets::before(&engines.host.views().compute, (planned, engine_request), ports);
+    let request = resets::before(&engines.host.views().compute, planned, engine_request, ports);
     if let Some(request) = request
         && let Err(problem) = engines.query(request).await
     {

@@ -285,7 +285,7 @@ impl EngineHost {
                 engines.report_lost_snapshots(offered.epoch_token.server).await?;
                 let views = host.views();
                 let wanted =
-                    servers::expected_transfer(&views.compute, from, (offered.task, offered.epoch_token.server));
+                    servers::expected_transfer(&views.compute, from, offered.task, offered.epoch_token.server);
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
                 let wanted =
@@ -368,7 +368,7 @@ impl EngineHost {
                 &self.client.execute(EngineRequest::Archive(ArchiveRequest::StoredServers(pool))).await,
             ),
             PeerEngineRequest::Promise(seconds, servers) => serde_json::to_vec(
-                &self.reconcile(|reconciler, at, _| reconciler.promise(at, (from, seconds), servers)),
+                &self.reconcile(|reconciler, at, _| reconciler.promise(at, from, seconds, servers)),
             ),
             PeerEngineRequest::Borrowed => serde_json::to_vec(&self.borrowed_servers().await),
             PeerEngineRequest::ForeignMachines(network, addresses) => {

@@ -64,7 +64,7 @@ impl BulkSource for Source {
         max_bytes: usize,
     ) -> Result<FilePart, String> {
         let file = (ChapterNumber::new(chapter), name);
-        fetch::file_part((&StdDisk, &self.host.data), file, offset, max_bytes)
+        fetch::file_part(&StdDisk, &self.host.data, file, offset, max_bytes)
     }
 
     fn stream(&self, from: HostId, request: StreamRequest) -> Serving {

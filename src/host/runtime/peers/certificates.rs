@@ -209,7 +209,7 @@ impl CertificateTask {
         let (mut refusal, mut last) = (None, None);
         for (member, address) in asked.take(MAX_ASKED) {
             let address = self.host.paths.route(*member, *address);
-            match join::renew(tls, (self.host.identity.cluster, own), address, key).await {
+            match join::renew(tls, self.host.identity.cluster, own, address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}
                 // Without a leader, the next host may have the key for a stopgap.
                 Ok(Certified::Refused { reason }) if leader.is_none() => refusal = refusal.or(Some(reason)),

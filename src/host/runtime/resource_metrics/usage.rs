@@ -150,7 +150,7 @@ impl UsageTask {
         let book = views.compute.usage();
         self.meter.open.forget_recorded(this, book);
         let clocks = Clocks { wall: host.clocks.now().wall, boot: &self.boot, uptime: engines::since_boot() };
-        self.meter.advance(&readings, clocks, (book.calendar(), book.next_day(this)));
+        self.meter.advance(&readings, clocks, book.calendar(), book.next_day(this));
     }
 
     /// Tells the log of one volume that is larger than its customer's quota has counted, or is no longer.

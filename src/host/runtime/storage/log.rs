@@ -115,7 +115,7 @@ fn repair(data: &Path, identity: &WalIdentity, repair_sources: &mut dyn RecordSo
             return Ok(());
         };
         match order.need {
-            RepairInput::Nothing => repair::apply(&StdDisk, data, identity, &order, (&[], &[]))?,
+            RepairInput::Nothing => repair::apply(&StdDisk, data, identity, &order, &[], &[])?,
             RepairInput::Records(need) => repair_records(data, identity, &order, need, repair_sources)?,
         }
         tracing::warn!(damage = %order.damage, "repaired the log");
@@ -134,7 +134,7 @@ fn repair_records(
     let own = Fetched { entries: Vec::new(), members: Vec::new() };
     let own = need.entries.is_none().then_some(own);
     for Fetched { entries, members } in own.into_iter().chain(repair_sources.ask(need)) {
-        match repair::apply(&StdDisk, data, identity, order, (&entries, &members)) {
+        match repair::apply(&StdDisk, data, identity, order, &entries, &members) {
             Err(RepairError::NotReproduced { .. } | RepairError::Entries { .. }) => {}
             repaired => return repaired.context("repair the log"),
         }

@@ -56,7 +56,7 @@ impl Fetcher {
         if let Some(hash) = order.seals.get(self.seals.len()) {
             let needed = self.state.as_ref().map(|(chapter, _)| first_needed(*chapter)).unwrap_or_default();
             let may_wait = |seal: &Seal| seal.chapter < needed && order.last < seal.first.index;
-            self.seals.push(super::chapter(history.place(), repair_source, (*hash, self.seals.last()), may_wait)?);
+            self.seals.push(super::chapter(history.place(), repair_source, *hash, self.seals.last(), may_wait)?);
             return Ok(None);
         }
         let folded = self.state.as_ref().map_or(order.applied, |(_, state)| state.applied());

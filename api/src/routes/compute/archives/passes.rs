@@ -129,7 +129,7 @@ fn shown(arrival: &ImportResult) -> MovedIn {
 /// Gives a new server the settings that its files name, and begins its test boot. The server exists
 /// by now, so each refusal becomes a note.
 pub(super) async fn settle(
-    (app, write): (&App, IdempotentWrite),
+    app: &App, write: IdempotentWrite,
     started: StartedTask,
     arrival: &ImportResult,
     Choices { nic, has_memory }: Choices,

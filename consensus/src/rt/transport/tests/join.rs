@@ -184,7 +184,7 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
     let late = authority.expired_tls(2, 10 * DAY);
     assert!(!reaches(&late, one).await);
     let key = HostKey::generate().unwrap();
-    let renewed = join::renew(&late, (CLUSTER, host(2)), address, &key).await.unwrap();
+    let renewed = join::renew(&late, CLUSTER, host(2), address, &key).await.unwrap();
     let Certified::Issued { certificate_pem: cert_pem, ca_pem, .. } = renewed else { panic!() };
     let tls = PeerTls { ca_pem, cert_pem, key_pem: key.pem().into_bytes() };
     assert!(reaches(&tls, one).await);
@@ -196,7 +196,7 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
     ];
     for (mut tls, id) in refused {
         tls.ca_pem = authority.ca_pem();
-        assert!(join::renew(&tls, (CLUSTER, host(id)), address, &key).await.is_err());
+        assert!(join::renew(&tls, CLUSTER, host(id), address, &key).await.is_err());
     }
 }
 
@@ -205,7 +205,7 @@ async fn the_desk_is_told_whether_a_certificate_has_expired() {
     let Fixture { authority, one, desk: handler, .. } = town();
     let key = HostKey::generate().unwrap();
     for (tls, expired) in [(authority.tls(2), 0), (authority.expired_tls(2, DAY), 1)] {
-        join::renew(&tls, (CLUSTER, host(2)), one.transport.address(), &key).await.unwrap();
+        join::renew(&tls, CLUSTER, host(2), one.transport.address(), &key).await.unwrap();
         assert_eq!(handler.received.lock().unwrap().len(), expired);
     }
 }

@@ -185,7 +185,7 @@ impl Cluster {
         let Decision::Events(events) = decide(&self.model, &command, self.clock)? else {
             panic!("{command:?} took effect before");
         };
-        let envelope = command.envelope(events.clone(), (&self.model, self.clock), &mut Salt::default);
+        let envelope = command.envelope(events.clone(), &self.model, self.clock, &mut Salt::default);
         self.model.evolve(self.model.applied().next(), &envelope);
         Ok(events)
     }

@@ -133,7 +133,7 @@ impl Rules<'_> {
         customer: &str,
         list: AddressList,
         networks: Vec<IpNet>,
-        (seconds, note): (Option<u64>, Text),
+        seconds: Option<u64>, note: Text,
     ) -> Decided {
         self.require_customer(customer, Privilege::SipLists)?;
         let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;

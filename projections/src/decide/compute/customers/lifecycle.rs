@@ -170,7 +170,7 @@ impl Rules<'_> {
         match asked {
             CustomerCommand::Unblock(sources) => self.unblock_for(&customer, sources),
             CustomerCommand::List { list, networks, seconds, note } => {
-                self.list_for(&customer, list, networks, (seconds, note))
+                self.list_for(&customer, list, networks, seconds, note)
             }
             CustomerCommand::Delist(list, networks) => self.delist_for(&customer, list, networks),
             CustomerCommand::SetCountries(geo) => self.set_countries_for(&customer, geo),

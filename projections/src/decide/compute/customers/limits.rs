@@ -121,7 +121,7 @@ impl Rules<'_> {
     /// a customer's server.
     pub(in crate::decide::compute) fn limits_imposed_event(
         &self,
-        (server, customer): (ServerId, &str),
+        server: ServerId, customer: &str,
         options: &[ServerOption],
         grace_seconds: Option<u32>,
     ) -> Option<Event> {

@@ -184,7 +184,7 @@ impl Rules<'_> {
             true => self.compute.own_quota(customer, resource).unwrap_or(default_quota(resource)),
             false => quota,
         });
-        check_growth(self.model, (customer, resource, quota), more)
+        check_growth(self.model, customer, resource, quota, more)
     }
 }
 
@@ -205,7 +205,7 @@ pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -
             };
         let mut joined = after.iter().filter(|customer| !before.contains(customer));
         joined.try_for_each(|customer| {
-            check_growth(model, (customer, resource, model.compute.quota(customer, resource)), 1)
+            check_growth(model, customer, resource, model.compute.quota(customer, resource), 1)
         })?;
     }
     Ok(())
@@ -213,7 +213,7 @@ pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -
 
 fn check_growth(
     model: &Model,
-    (customer, resource, quota): (&str, Resource, Option<u64>),
+    customer: &str, resource: Resource, quota: Option<u64>,
     more: u64,
 ) -> Result<(), Refused> {
     let Some(quota) = quota.filter(|_| 0 < more) else { return Ok(()) };

@@ -408,6 +408,6 @@ impl Rules<'_> {
         if matches!(self.compute.outage_of(server), Some((OutageReason::Uplink, _))) {
             return self.move_server(id, Some(host)).ok();
         }
-        self.take_over(id, (host, point.map(|point| point.id)), false, FAILOVER_REASON.to_owned()).ok()
+        self.take_over(id, host, point.map(|point| point.id), false, FAILOVER_REASON.to_owned()).ok()
     }
 }

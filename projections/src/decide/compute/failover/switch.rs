@@ -78,7 +78,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn take_over(
         &self,
         id: ServerId,
-        (to, point): (HostId, Option<RecoveryPointId>),
+        to: HostId, point: Option<RecoveryPointId>,
         is_forced: bool,
         reason: String,
     ) -> Decided {

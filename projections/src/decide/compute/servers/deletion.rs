@@ -105,7 +105,7 @@ impl<'a> Rules<'a> {
     /// so the newer data on that host stays.
     pub(in crate::decide::compute) fn complete_deletion(
         &self,
-        (task, server): (&Task, &Server),
+        task: &Task, server: &Server,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
@@ -198,7 +198,7 @@ impl<'a> Rules<'a> {
         self.add_customers_limits(&mut profile, &place, Some(id));
         let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
         let is_on = is_on.unwrap_or(kept.server.is_on);
-        let brought = self.bring_reachability((id, &profile), then, Origin::Log);
+        let brought = self.bring_reachability(id, &profile, then, Origin::Log);
         let mut events = vec![
             ServerAdded { server: id, profile, place: place.clone(), is_on }.into(),
             ServerUndeleted { subject: subject.clone(), epoch: kept.server.epoch.next() }.into(),

@@ -62,7 +62,7 @@ impl<'a> Rules<'a> {
         self.compute.close_ports_of_template(&mut profile, &new.source);
         let iso = self.iso_option(&new.source, &profile, &options)?;
         let imposed =
-            self.limits_imposed_event((self.new_id(), &profile.customer), &options, new.grace_seconds);
+            self.limits_imposed_event(self.new_id(), &profile.customer, &options, new.grace_seconds);
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         self.check_allowed_addresses(None, &profile)?;
         let needs =
@@ -197,7 +197,7 @@ impl<'a> Rules<'a> {
         }
         self.add_customers_limits(&mut profile, &place, Some(point.server));
         let brought =
-            self.bring_reachability((self.new_id(), &profile), &point.profile, self.origin_of(point));
+            self.bring_reachability(self.new_id(), &profile, &point.profile, self.origin_of(point));
         let exposed = if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
             self.compute.keys_exposed(self.compute.subject_of(point), true, self.now.clock)
         } else {
@@ -299,7 +299,7 @@ impl<'a> Rules<'a> {
         }
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
         self.require_memory(server.place.host, after.memory_bytes, before.memory_bytes)?;
-        let imposed = self.limits_imposed_event((id, &before.customer), &options, change.grace_seconds);
+        let imposed = self.limits_imposed_event(id, &before.customer, &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.complete_toll_options(server, &mut after)?;
         if Requirements::of(&after).cpu_model != Requirements::of(&before).cpu_model {

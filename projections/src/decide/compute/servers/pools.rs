@@ -55,7 +55,7 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn make_pool(
         &self,
-        (host, pool): (HostId, String),
+        host: HostId, pool: String,
         kind: StoreKind,
         site: PoolSite,
     ) -> Decided {

@@ -78,7 +78,7 @@ impl<'a> Rules<'a> {
     /// The events that follow the `ServerAdded` of the server `id`, whose copy has the settings `then`.
     pub(in crate::decide::compute) fn bring_reachability(
         &self,
-        (id, spec): (ServerId, &ServerSpec),
+        id: ServerId, spec: &ServerSpec,
         then: &ServerSpec,
         origin: Origin<'_>,
     ) -> Vec<Event> {
@@ -91,7 +91,7 @@ impl<'a> Rules<'a> {
         }
         let (had, mut got) = self.granted_from(spec, then, origin);
         let subject = Subject { id, name: spec.name.clone(), customer: spec.customer.clone() };
-        let forwards = self.take_free_forwards((&subject, spec), &mut got);
+        let forwards = self.take_free_forwards(&subject, spec, &mut got);
         // DNS leads to the old address. After a takeover, a person changes it.
         let has_address = match had.forwards {
             _ if matches!(origin, Origin::Source(_)) => true,
@@ -134,7 +134,7 @@ impl<'a> Rules<'a> {
     /// Leaves in `wanted` the forwards that a new server can have, and returns their events.
     fn take_free_forwards(
         &self,
-        (subject, spec): (&Subject, &ServerSpec),
+        subject: &Subject, spec: &ServerSpec,
         wanted: &mut Reachability,
     ) -> Vec<Event> {
         let outside = wanted.outside().filter(|_| self.compute.inside_address_of(spec).is_some());

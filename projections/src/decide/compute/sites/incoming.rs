@@ -199,7 +199,7 @@ impl Rules<'_> {
             Subject { id: self.new_id(), name: spec.name.clone(), customer: spec.customer.clone() };
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
-        let brought = self.bring_reachability((subject.id, &spec), &given, Origin::Manifest(original));
+        let brought = self.bring_reachability(subject.id, &spec, &given, Origin::Manifest(original));
         let mut events = self.add_server(spec, place, is_on, TaskKind::Import)?;
         events.extend(brought);
         events.extend(original.map(|original| ServerImported { subject, original }.into()));
@@ -243,7 +243,7 @@ impl Rules<'_> {
         self.add_customers_limits(&mut profile, &place, None);
         let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
         let named = name_all_endpoints(&profile);
-        let brought = self.bring_reachability((id, &profile), &given, Origin::Manifest(Some(id)));
+        let brought = self.bring_reachability(id, &profile, &given, Origin::Manifest(Some(id)));
         let added = ServerAdded { server: id, profile, place, is_on };
         let adopted = ServerAdopted { subject, epoch: epoch.max(Epoch::new(1)) };
         Ok([added.into(), adopted.into()].into_iter().chain(named).chain(brought).collect())

@@ -159,7 +159,7 @@ impl Rules<'_> {
         &self,
         name: &str,
         copy: &FoundRecoveryPoint,
-        (store, keep): (StoreKind, u16),
+        store: StoreKind, keep: u16,
     ) -> Decided {
         let (_, policy) = self.source(name)?;
         let spec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
@@ -237,7 +237,7 @@ impl Rules<'_> {
         &self,
         name: &str,
         copy: FoundRecoveryPoint,
-        (answers_sip, keep): (bool, u16),
+        answers_sip: bool, keep: u16,
     ) -> Decided {
         let (_, policy) = self.source(name)?;
         if self.compute.points_from_site(copy.server).any(|point| point.id == copy.point) {

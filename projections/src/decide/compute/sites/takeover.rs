@@ -143,7 +143,7 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("taken_over", detail));
         }
         let theirs = self.compute.spec_at_source(from);
-        let mut profile = self.spec_at_site((site, policy), id, &theirs)?;
+        let mut profile = self.spec_at_site(site, policy, id, &theirs)?;
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
             self.compute.set_apart(&mut profile, id, false);
         }
@@ -152,7 +152,7 @@ impl<'a> Rules<'a> {
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
-        let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(policy));
+        let brought = self.bring_reachability(id, &profile, &theirs, Origin::Source(policy));
         let location = ServerLocation::AtSite;
         let mut events = vec![
             ServerLocationSet { site: site.clone(), subject: subject.clone(), location }.into(),
@@ -168,7 +168,7 @@ impl<'a> Rules<'a> {
     /// a card its MAC address. A name that is taken gets the source's name behind it.
     fn spec_at_site(
         &self,
-        (site, policy): (&str, &SourcePolicy),
+        site: &str, policy: &SourcePolicy,
         id: ServerId,
         theirs: &ServerSpec,
     ) -> Result<ServerSpec, Refused> {
@@ -201,7 +201,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn record_lists(
         &self,
         site: &str,
-        (file, (entries, left_out)): (SharedFile, (u32, u32)),
+        file: SharedFile, (entries, left_out): (u32, u32),
         mut allowed: Vec<IpNet>,
     ) -> Decided {
         self.source(site)?;
@@ -249,7 +249,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn snapshot_for_source(
         &self,
         name: &str,
-        (id, point): (ServerId, RecoveryPointId),
+        id: ServerId, point: RecoveryPointId,
         is_last: bool,
     ) -> Decided {
         let (site, policy) = self.source(name)?;

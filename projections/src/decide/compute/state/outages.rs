@@ -182,7 +182,7 @@ impl Compute {
     }
 
     /// The outages of a server within a month in which a partition had it, with the one that lasts.
-    pub fn downtime(&self, month: Month, (customer, server): (&str, ServerId), now: Timestamp) -> Downtime {
+    pub fn downtime(&self, month: Month, customer: &str, server: ServerId, now: Timestamp) -> Downtime {
         let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(customer.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
         if let Some(open) = self.outages.open_of(server).filter(|open| open.subject.customer == customer) {

@@ -127,12 +127,12 @@ impl Rules<'_> {
                     self.complete_undelete(server, leftovers);
                 }
             }
-            TaskKind::Delete => self.complete_deletion((task, server), events, leftovers),
-            TaskKind::Copy { to, purpose, .. } => self.keep_copy(task, (server, to, purpose), events, leftovers),
-            TaskKind::Move { to } => self.complete_move(task, (server, to), events, leftovers),
+            TaskKind::Delete => self.complete_deletion(task, server, events, leftovers),
+            TaskKind::Copy { to, purpose, .. } => self.keep_copy(task, server, to, purpose, events, leftovers),
+            TaskKind::Move { to } => self.complete_move(task, server, to, events, leftovers),
             TaskKind::Takeover { to, point, .. } => {
                 if task.has_sent_last_changes() {
-                    self.complete_move(task, (server, to), events, leftovers);
+                    self.complete_move(task, server, to, events, leftovers);
                 } else {
                     events.extend(self.takeover_events(server, to, *point));
                     let diverged = LeftoverKind::Diverged(task.epoch, task.point());
@@ -153,7 +153,7 @@ impl Rules<'_> {
     fn keep_copy(
         &self,
         task: &Task,
-        (server, to, purpose): (&Server, &PoolRef, &SnapshotPurpose),
+        server: &Server, to: &PoolRef, purpose: &SnapshotPurpose,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {

@@ -141,7 +141,7 @@ impl Rules<'_> {
     pub(super) fn complete_move(
         &self,
         task: &Task,
-        (server, to): (&Server, &PoolRef),
+        server: &Server, to: &PoolRef,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {

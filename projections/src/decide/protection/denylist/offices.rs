@@ -66,5 +66,5 @@ pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<De
     let mut held = model.addresses.blocks.at_systems(source, at);
     let pays =
         held.any(|held| (held.scope, held.system) == (scope, Some(victim)) && sanction <= held.sanction);
-    if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
+    if pays { None } else { dynamic_block(model, offence, sanction, until, 0) }
 }

@@ -30,7 +30,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
         (Closed::SourcePort(port), _) => {
             let (sanction, until) = port_block_detail(model, &offence, port, at);
-            dynamic_block(model, Offence { scope: Scope::AddressPort(port), ..offence }, (sanction, until, 0))
+            dynamic_block(model, Offence { scope: Scope::AddressPort(port), ..offence }, sanction, until, 0)
         }
         (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),
         (Closed::BlockPorts, None) => next_block(model, Offence { scope: Scope::Address, ..offence }, at),
@@ -38,7 +38,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             let slid = escalation::extended_until(held.detail.length, held.until, at);
             let until = slid.filter(|_| !model.settings.is_flat()).or(is_new.then_some(held.until))?;
             let offence = Offence { block: held.id, scope: Scope::Address, ..offence };
-            dynamic_block(model, offence, (Sanction::Block, until, held.detail.block_count))
+            dynamic_block(model, offence, Sanction::Block, until, held.detail.block_count)
         }
     }
 }

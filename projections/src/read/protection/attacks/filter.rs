@@ -270,8 +270,8 @@ fn condition(
         "rule" => Condition::Rule(rule(value)?),
         "country" => Condition::Country(country(value)?),
         "host" => Condition::Host(host(value, hosts)?),
-        "endpoint" => system((&text, value), endpoints, |endpoint| &endpoint.name),
-        "customer" => system((&text, value), endpoints, |endpoint| &endpoint.customer_label),
+        "endpoint" => system(&text, value, endpoints, |endpoint| &endpoint.name),
+        "customer" => system(&text, value, endpoints, |endpoint| &endpoint.customer_label),
         _ => {
             return Err("no field is called that; choose from, to, agent, account, type, rule, country, host, endpoint \
                         or customer, or put the text in quotes"
@@ -324,7 +324,7 @@ fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> 
 
 /// The telephone systems with this name or customer; if there are none, those with a part of it.
 fn system(
-    (text, value): (&TextFilter, &str),
+    text: &TextFilter, value: &str,
     endpoints: &Endpoints,
     field: fn(&Endpoint) -> &Text,
 ) -> Condition {

@@ -163,7 +163,7 @@ fn force_a_host_out(fixture: &mut Fixture) {
     let world = &mut fixture.cluster.world;
     let command = world.command(1, 0, CommandBody::RemoveHost { host: THREE });
     let events = vec![HostRemoved { host: THREE, by: Actor::System }.into()];
-    let entry = command.envelope(events, (&world.model, world.now), &mut Salt::default);
+    let entry = command.envelope(events, &world.model, world.now, &mut Salt::default);
     let index = world.model.applied().next();
     world.model.evolve(index, &entry);
     world.views.evolve(index, &entry);

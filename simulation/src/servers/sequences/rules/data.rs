@@ -30,7 +30,7 @@ impl World {
             if let Some(write) =
                 engine.write(&mut cluster.site.ceph, id, next).filter(|_| is_heard && side == Side::Source)
             {
-                self.follow_write((host, id), write);
+                self.follow_write(host, id, write);
             }
         }
     }

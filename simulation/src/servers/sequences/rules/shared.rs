@@ -21,7 +21,7 @@ impl World {
     }
 
     /// Judges a write that a guest of the source has acknowledged.
-    pub(super) fn follow_write(&mut self, (host, id): (HostId, ServerId), write: Write) {
+    pub(super) fn follow_write(&mut self, host: HostId, id: ServerId, write: Write) {
         let Some(server) = self.server((Side::Source, id)).filter(|server| server.place.host == host) else { return };
         let before = match server.place.pool == SHARED {
             true => self.judge.in_ceph.insert(id, write),

@@ -152,7 +152,7 @@ fn block(index: u64, folded: &Folded) -> Envelope {
     let (id, by) = (CommandId::new(id), Actor::System);
     let command = Command { id, origin: origin(), observed_at: at, by: by.into(), body };
     let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
-    command.envelope(events, (&folded.model, at), &mut Salt::default)
+    command.envelope(events, &folded.model, at, &mut Salt::default)
 }
 
 fn origin() -> Origin {
