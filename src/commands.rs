@@ -294,7 +294,8 @@ fn program_for(words: &[OsString]) -> clap::Command {
 /// Reads the command and its output format. Ends the process for a help text or a wrong usage.
 fn parse() -> Result<Command, Failure> {
     let mut words = std::env::args_os();
-    let (name, words) = (words.next(), Vec::from_iter(words));
+    let name = words.next();
+    let words = Vec::from_iter(words);
     let program = program_for(&words);
     let line = options::Line::read(&program, &words);
     if let Some(advice) = line.wrong_verb() {

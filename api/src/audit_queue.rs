@@ -76,11 +76,14 @@ mod tests {
 
     #[test]
     fn an_hour_of_refusals_makes_few_entries_that_count_them_all() {
-        let (mut audit_queue, start, mut counts) = (AuditQueue::default(), Instant::now(), Vec::new());
+        let mut audit_queue = AuditQueue::default();
+        let start = Instant::now();
+        let mut counts = Vec::new();
         for second in 0..4_000_u32 {
             let now = start + Duration::from_secs(second.into());
             let (at, requested, caller, left_out) = Default::default();
-            let (address, code) = (second.to_be_bytes().into(), Text::new(b"unauthenticated"));
+            let address = second.to_be_bytes().into();
+            let code = Text::new(b"unauthenticated");
             if second < 3_600 {
                 audit_queue.push(RequestNoted { at, address, requested, caller, status: 401, code, left_out }, now);
             }

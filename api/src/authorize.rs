@@ -68,7 +68,8 @@ impl VerifiedCredential {
         if self.credential.kind == CredentialKind::LocalToken {
             return Ok(Principal { name: auth::LOCAL.to_owned(), verified_credential: self, rights: Rights::all() });
         }
-        let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+        let now = app.ports.reads.now();
+        let views = app.ports.reads.views();
         let rights = views.accounts.rights(&views.sessions, &self.credential, now)?;
         let user = rights.user.and_then(|id| views.accounts.user(id));
         let name = user.map_or(auth::ADMINISTRATOR, |user| &user.profile.email).to_owned();
@@ -89,7 +90,8 @@ pub(crate) async fn authenticate(
     permission: Permission,
     request: &mut Request,
 ) -> Result<Option<Principal>, ApiError> {
-    let (is_write, address) = (!request.method.is_safe(), request.address());
+    let is_write = !request.method.is_safe();
+    let address = request.address();
     if is_write {
         auth::check_origin(&request.headers, app.auth.cookie())?;
     }

@@ -184,7 +184,8 @@ impl ApiError {
     /// wrong.
     pub(crate) fn rejected(refusal: &Refusal) -> Self {
         let Refusal { code, field, detail, unprobed } = refusal;
-        let (field, mut detail) = (field.as_deref().map(in_api_words), in_api_words(detail));
+        let field = field.as_deref().map(in_api_words);
+        let mut detail = in_api_words(detail);
         if code == "allowlisted" {
             detail.push_str(": `palisade allow remove NETWORK` ends it");
         }

@@ -209,7 +209,8 @@ impl AcceptLoop {
     {
         // This machine has places of its own, so that strangers cannot hold up its command line.
         let [local, remote_permits] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
-        let (slots, mut spare_slots) = (OwnerSlots::default(), SpareSlots::default());
+        let slots = OwnerSlots::default();
+        let mut spare_slots = SpareSlots::default();
         loop {
             let accepted = tokio::select! {
                 accepted = accept(&listener) => accepted,
@@ -227,7 +228,9 @@ impl AcceptLoop {
                 app.count_refused(remote);
                 continue;
             }
-            let (accept_loop, service, app) = (self.clone(), service.clone(), Arc::clone(&app));
+            let accept_loop = self.clone();
+            let service = service.clone();
+            let app = Arc::clone(&app);
             tokio::spawn(CONNECTION.scope((), async move {
                 let _held = held;
                 let known = Connection {
@@ -296,7 +299,8 @@ impl AcceptLoop {
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        let (remote, cut) = (known.remote, Arc::clone(&known.disconnect));
+        let remote = known.remote;
+        let cut = Arc::clone(&known.disconnect);
         let introduced = hyper::service::service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(known.clone());
             service.call(request)

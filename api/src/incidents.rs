@@ -136,7 +136,8 @@ pub(crate) fn of_event(
 
 /// The beginning of an alert has the alert's kind as its type.
 fn of_alert(position: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
-    let ((index, ordinal, position), at) = (position, envelope.accepted_at);
+    let (index, ordinal, position) = position;
+    let at = envelope.accepted_at;
     let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else { return None };
     let (alerts, ended_at) = if let MailEvent::AlertsRaised(raised) = &**event {
         (&raised.alerts, None)

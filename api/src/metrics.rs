@@ -38,7 +38,8 @@ pub(crate) fn show(app: &App) -> Response {
 
 /// The server's own counters.
 fn access(app: &App) -> String {
-    let (mut to, sign_ins) = (Exposition::default(), app.sign_ins());
+    let mut to = Exposition::default();
+    let sign_ins = app.sign_ins();
     to.family(Kind::Counter, "palisade_sign_ins_total", "Attempts to sign in at this host, by outcome.")
         .labelled("outcome", "accepted", sign_ins.accepted)
         .labelled("outcome", "refused", sign_ins.refused);
@@ -54,7 +55,8 @@ fn access(app: &App) -> String {
 /// What this host has last reported of its memory and its pools; nothing without virtual servers.
 fn capacity(app: &App) -> String {
     let host = app.ports.reads.cluster().this;
-    let (mut to, views) = (Exposition::default(), app.ports.reads.views());
+    let mut to = Exposition::default();
+    let views = app.ports.reads.views();
     let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else { return to.text };
     let is_nearly_full =
         |room: &PoolRoom| views.compute.is_nearly_full(&PoolRef { host, pool: room.pool.clone() });

@@ -65,7 +65,8 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
         }
         "notes" => list(views.notes.newest_first(now).map(|row| note(row, &cluster))),
         "history" => list(views.history.counts().map(|count| {
-            let (day, host) = (count.day.to_string(), count.host.to_string());
+            let day = count.day.to_string();
+            let host = count.host.to_string();
             json!({ "day": day, "host": host, "type": count.attack.name(), "count": count.count })
         })),
         "hosts" => list(views.hosts.rows().map(host)),

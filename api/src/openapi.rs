@@ -72,7 +72,8 @@ fn read<T: DeserializeOwned>(name: &str) -> T {
 
 #[test]
 fn the_golden_document_is_that_of_the_code() {
-    let (path, document) = (format!("{ROOT}/golden/openapi.json"), document());
+    let path = format!("{ROOT}/golden/openapi.json");
+    let document = document();
     let text = layout::text(&document);
     assert!(serde_json::from_str::<Value>(&text).unwrap() == document, "the layout changes the document");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {

@@ -80,7 +80,8 @@ impl RateLimiter {
         now: Instant,
     ) -> bool {
         self.forget_whole(now);
-        let (own, all) = (RateLimitKey::User(action, user), RateLimitKey::AllCustomers(action));
+        let own = RateLimitKey::User(action, user);
+        let all = RateLimitKey::AllCustomers(action);
         if self.whole_after(&own, 1, now).is_none() {
             return false;
         }
@@ -126,14 +127,16 @@ mod tests {
 
     #[test]
     fn a_user_uses_up_no_rate_limit_of_another() {
-        let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
+        let mut rate_limiter = RateLimiter::default();
+        let now = Instant::now();
         let mut taken = |user, at| changes(&mut rate_limiter, user, &[], at);
         assert_eq!([taken(1, now), taken(2, now), taken(1, now + Duration::from_secs(3))], [1_000, 1_000, 3]);
     }
 
     #[test]
     fn more_users_and_more_customers_give_no_more_changes() {
-        let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
+        let mut rate_limiter = RateLimiter::default();
+        let now = Instant::now();
         let mut taken = |user, customers: &[&str]| changes(&mut rate_limiter, user, customers, now);
         assert_eq!((0..20).map(|user| taken(user, &["bank"])).sum::<usize>(), 5_000);
         assert_eq!(taken(20, &["bank", "shop"]), 1_000);
@@ -143,7 +146,8 @@ mod tests {
 
     #[test]
     fn many_busy_customers_slow_each_other_and_leave_the_others_their_changes() {
-        let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
+        let mut rate_limiter = RateLimiter::default();
+        let now = Instant::now();
         let mut taken = |user, customers: &[&str]| changes(&mut rate_limiter, user, customers, now);
         let busy: usize = (0..50).map(|user| taken(user, &[&format!("loud-{}", user / 5)])).sum();
         assert_eq!(busy, 20_000 + 6 * 166);

@@ -102,7 +102,8 @@ impl Body {
 
     /// Allows the size and time of a file.
     pub(crate) fn expect_file(&mut self, limits: &Limits) {
-        (self.largest, self.within) = (limits.file_bytes, limits.file_time);
+        self.largest = limits.file_bytes;
+        self.within = limits.file_time;
     }
 
     /// Takes the body's parts as they arrive, without a limit for size or time.
@@ -125,7 +126,8 @@ impl Body {
         &mut self,
         take: impl FnMut(&[u8]) -> Result<(), ApiError>,
     ) -> Result<(), ApiError> {
-        let (largest, within) = (self.largest, self.within);
+        let largest = self.largest;
+        let within = self.within;
         match tokio::time::timeout(within, self.pass_on(take)).await {
             Ok(read) => read,
             Err(_) => Err(ApiError::new(

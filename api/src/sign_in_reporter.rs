@@ -65,7 +65,8 @@ impl SignInReporter {
     /// The next report that waits, or else the end of this host's sessions that timed out, or else
     /// the use of sessions, or else a note.
     fn next(&self, host: HostId) -> Option<Report> {
-        let (app, now) = (&self.app, self.app.clock());
+        let app = &self.app;
+        let now = self.app.clock();
         let mut sessions: Vec<_> = app
             .ports
             .reads

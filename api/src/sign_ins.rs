@@ -86,7 +86,9 @@ mod tests {
 
     #[test]
     fn a_day_of_guessing_makes_a_bounded_number_of_entries_that_count_every_guess() {
-        let (mut sign_ins, start, mut reported) = (SignInQueue::default(), Instant::now(), Vec::new());
+        let mut sign_ins = SignInQueue::default();
+        let start = Instant::now();
+        let mut reported = Vec::new();
         for second in 0..=86_400_u32 {
             sign_ins.fail(HostId::new(1), second.to_be_bytes().into(), Timestamp::ZERO);
             if let Some(Report { number, body: CommandBody::RecordFailedSignIns(failed), .. }) =

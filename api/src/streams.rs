@@ -77,7 +77,8 @@ mod tests {
 
     #[test]
     fn customers_leave_streams_for_each_other_the_provider_and_the_command_line() {
-        let (streams, mut held) = (Streams::new(&Limits::default()), Vec::new());
+        let streams = Streams::new(&Limits::default());
+        let mut held = Vec::new();
         let mut fill = |users: std::ops::Range<u8>, customers: &[&str]| {
             let before = held.len();
             for user in users {

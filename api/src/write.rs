@@ -106,7 +106,8 @@ impl IdempotentWrite {
         request: [&[u8]; 5],
     ) -> Result<Self, ApiError> {
         let given = headers.get(IDEMPOTENCY_KEY).map(read_key).transpose()?;
-        let ([caller, method, path, ..], request) = (request, digest(&request));
+        let [caller, method, path, ..] = request;
+        let request = digest(&request);
         let claim = given.as_ref().map(|key| Claim {
             key: digest(&[caller, method, path, key.as_bytes()]),
             request,
@@ -231,8 +232,8 @@ mod tests {
                 Ok(())
             })
         };
-        let (one, other) =
-            (IdempotencyKeys::new(&random(1)).unwrap(), IdempotencyKeys::new(&random(2)).unwrap());
+        let one = IdempotencyKeys::new(&random(1)).unwrap();
+        let other = IdempotencyKeys::new(&random(2)).unwrap();
         let keys = [one.next(), one.next(), other.next()];
         assert!(keys.iter().all(|key| is_key(key)));
         assert!(keys[0] != keys[1] && keys[0] != keys[2]);

@@ -93,7 +93,8 @@ impl ConfState {
     /// Reads [`ConfState::append_to`]; the lists must fill the slice.
     pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
         let mut fields = Fields::new(bytes);
-        let (voters, learners) = (fields.u16()?, fields.u16()?);
+        let voters = fields.u16()?;
+        let learners = fields.u16()?;
         let mut hosts = |count: u16| (0..count).map(|_| fields.u64().map(HostId::new)).collect();
         let voters: Option<Vec<HostId>> = hosts(voters);
         let learners: Option<Vec<HostId>> = hosts(learners);

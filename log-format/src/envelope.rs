@@ -141,7 +141,8 @@ impl Envelope {
     /// Encodes the envelope; the same envelope gives the same bytes.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
         if MAX_EVENTS < self.events.len() {
-            let (size, limit) = (self.events.len(), MAX_EVENTS);
+            let size = self.events.len();
+            let limit = MAX_EVENTS;
             return Err(EnvelopeError::Limit { what: "number of events", size, limit });
         }
         let count = u16::try_from(self.events.len()).unwrap_or(u16::MAX);
@@ -180,7 +181,8 @@ impl Envelope {
         let accepted_at = Timestamp::from_nanos(u64::from_le_bytes(reader.take("accepted-at")?));
         let count = u16::from_le_bytes(reader.take("event count")?);
         if MAX_EVENTS < usize::from(count) {
-            let (size, limit) = (usize::from(count), MAX_EVENTS);
+            let size = usize::from(count);
+            let limit = MAX_EVENTS;
             return Err(EnvelopeError::Limit { what: "number of events", size, limit });
         }
         let mut events = Vec::with_capacity(usize::from(count));
@@ -196,7 +198,8 @@ impl Envelope {
 
 impl Recorded {
     fn append_to(&self, bytes: &mut Vec<u8>) -> Result<(), CodecError> {
-        let (kind, class) = (self.event.kind(), self.class());
+        let kind = self.event.kind();
+        let class = self.class();
         let payload = codec::encode(&self.event)?;
         bytes.extend(kind.code().to_le_bytes());
         bytes.extend(self.event.schema().to_le_bytes());

@@ -61,7 +61,8 @@ impl Tree {
     /// that no list of leaves has.
     pub fn push_subtree(&mut self, subtree: Subtree) {
         self.leaves = self.leaves.saturating_add(subtree.leaves());
-        let (mut height, mut hash) = (u32::from(subtree.height), subtree.root);
+        let mut height = u32::from(subtree.height);
+        let mut hash = subtree.root;
         while let Some((_, left)) = self.whole.pop_if(|(top, _)| *top == height) {
             hash = node(left, hash);
             height += 1;

@@ -305,7 +305,8 @@ impl<F: DiskFile> FileScan<F> {
         header: &BatchHeader,
     ) -> Result<Option<(u64, u64)>, DiskError> {
         let used = BATCH_HEADER as u64 + u64::from(header.body_length);
-        let (start, length) = (offset.saturating_add(used), header.padded_bytes().saturating_sub(used));
+        let start = offset.saturating_add(used);
+        let length = header.padded_bytes().saturating_sub(used);
         let padding = self.window.at(start, usize::try_from(length).unwrap_or(BLOCK))?;
         Ok((!all_zero(padding)).then_some((start, length)))
     }

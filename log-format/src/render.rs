@@ -47,7 +47,9 @@ fn event_line(index: LogIndex, ordinal: usize, envelope: &Envelope, recorded: &R
     let Envelope { command, origin, accepted_at, events: _ } = envelope;
     let Recorded { observed_at, salt: _, event } = recorded;
     let skewed = if recorded.is_skewed(*accepted_at) { " skewed" } else { "" };
-    let (host, incarnation, sequence) = (origin.host, origin.incarnation, origin.sequence);
+    let host = origin.host;
+    let incarnation = origin.incarnation;
+    let sequence = origin.sequence;
     format!(
         "{index}.{ordinal} {accepted_at} {} command={command} origin={host}/{incarnation}/{sequence} observed={observed_at}{skewed}",
         event_text(event)

@@ -190,7 +190,8 @@ fn reproduce<'a>(
     entries: &[LogEntry],
     members: impl Iterator<Item = &'a ConfState>,
 ) -> Option<Vec<u8>> {
-    let (mut bytes, hard_state) = (Vec::new(), header.hard_state);
+    let mut bytes = Vec::new();
+    let hard_state = header.hard_state;
     for conf_state in std::iter::once(None).chain(members.map(Some)) {
         let batch = Batch { hard_state, entries, conf_state, durability: Durability::Sync };
         let mut again = batch::encode(&mut bytes, &batch);
@@ -266,7 +267,8 @@ fn fix<D: Disk>(
 
 /// The damaged batch is the one expected where the walk ended.
 fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
-    let (nonce, due) = (walk.tail.header.nonce, walk.tail.next);
+    let nonce = walk.tail.header.nonce;
+    let due = walk.tail.next;
     let mut sector = vec![0; SECTOR];
     walk.tail.file.read_at(walk.tail.offset, &mut sector)?;
     match BatchHeader::read(&sector) {

@@ -149,7 +149,8 @@ impl<D: Disk> Reserve<D> {
     /// all of them.
     fn make(&self, path: &Path, bytes: u64) -> Result<(), DiskError> {
         let file = self.disk.create(path)?;
-        let (mut at, mut state) = (0, 0x9e37_79b9_7f4a_7c15);
+        let mut at = 0;
+        let mut state = 0x9e37_79b9_7f4a_7c15;
         while at < bytes {
             let length = bytes.saturating_sub(at).min(PIECE);
             file.write_at(at, &noise(&mut state, usize::try_from(length).unwrap_or(0)))?;

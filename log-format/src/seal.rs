@@ -147,9 +147,10 @@ impl Seal {
         let chapter = ChapterNumber::new(fields.u64()?);
         let mut position =
             || Some(LogPosition { index: LogIndex::new(fields.u64()?), term: Term::new(fields.u64()?) });
-        let (first, last) = (position()?, position()?);
-        let (first_accepted, last_accepted) =
-            (Timestamp::from_nanos(fields.u64()?), Timestamp::from_nanos(fields.u64()?));
+        let first = position()?;
+        let last = position()?;
+        let first_accepted = Timestamp::from_nanos(fields.u64()?);
+        let last_accepted = Timestamp::from_nanos(fields.u64()?);
         let mut parts = [PartSummary::default(); 4];
         for part in &mut parts {
             *part = PartSummary { raw: fields.u64()?, leaves: fields.u64()?, root: fields.array()? };

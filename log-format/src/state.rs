@@ -147,7 +147,8 @@ pub fn write<D: Disk>(
     header: &Header,
     frames: impl Iterator<Item = Result<Vec<u8>, StateError>>,
 ) -> Result<(), SavedError> {
-    let (file, failed) = (stage(disk, data)?, |error| disk_error(error, &directory(data)));
+    let file = stage(disk, data)?;
+    let failed = |error| disk_error(error, &directory(data));
     file.write_at(0, &header.encode())?;
     let mut encoder = Sink::compress(file, HEADER_LENGTH as u64).map_err(failed)?;
     for frame in frames {
@@ -191,10 +192,13 @@ impl Header {
         if u32::from_le_bytes(*checksum) != crc32c::crc32c(body) || fields.array() != Some(MAGIC) {
             return None;
         }
-        let (format, is_past) = (fields.u16()?, fields.u16()? != 0);
-        let (form, level) = (fields.u32()?, Level::new(fields.u32()?));
+        let format = fields.u16()?;
+        let is_past = fields.u16()? != 0;
+        let form = fields.u32()?;
+        let level = Level::new(fields.u32()?);
         let name = Name { chapter: ChapterNumber::new(fields.u64()?), is_past };
-        let (last, at) = (LogIndex::new(fields.u64()?), Timestamp::from_nanos(fields.u64()?));
+        let last = LogIndex::new(fields.u64()?);
+        let at = Timestamp::from_nanos(fields.u64()?);
         let erased = LogIndex::new(fields.u64()?);
         Some((format, Self { name, form, level, last, at, erased, hash: fields.array()? }))
     }
@@ -253,7 +257,9 @@ impl<F: DiskFile> Reader<F> {
 
     /// The next frame.
     pub fn frame(&mut self) -> Result<Vec<u8>, SavedError> {
-        let (name, mut length, mut frame) = (self.header.name, [0; 4], Vec::new());
+        let name = self.header.name;
+        let mut length = [0; 4];
+        let mut frame = Vec::new();
         self.decoder.read_exact(&mut length).map_err(|error| damage(name, error))?;
         let length = u64::from(u32::from_le_bytes(length));
         let mut bounded = (&mut self.decoder).take(length.min(MAX_STATE as u64));

@@ -233,7 +233,8 @@ impl ExpectedChapters<'_> {
                 }
             }
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => {
-                let (chapter, host) = (witnessed.chapter, witnessed.host);
+                let chapter = witnessed.chapter;
+                let host = witnessed.host;
                 let Some(seal) = self.seals.get(&chapter) else { return };
                 let key = self.keys.get(&host);
                 if key.is_some_and(|key| (self.check)(key, seal, &witnessed.signature)) {
@@ -293,7 +294,8 @@ impl<D: Disk + Clone> LogView<D> {
         // The order to erase is in the log before anything is erased, so the notes are read first.
         let erased = erased_chapters(disk, data);
         let walk = Self::walk(disk, &directory)?;
-        let (disk, reader) = (Arc::new(disk.clone()), WalReader::new(Arc::new(RwLock::new(walk.index))));
+        let disk = Arc::new(disk.clone());
+        let reader = WalReader::new(Arc::new(RwLock::new(walk.index)));
         Ok(Self {
             identity: walk.identity,
             hard_state: walk.hard_state,
@@ -456,7 +458,8 @@ impl<D: Disk + Clone> LogView<D> {
 
     /// The seals of all chapters up to the first unusable one, and those that lack old events.
     fn sound_chapters(&self, report: &mut Report) -> (Vec<Seal>, Vec<ChapterNumber>) {
-        let (mut seals, mut pruned) = (Vec::<Seal>::new(), Vec::new());
+        let mut seals = Vec::<Seal>::new();
+        let mut pruned = Vec::new();
         loop {
             match chapter::next_seal(&*self.disk, &self.data, seals.last()) {
                 Ok(Some(seal)) => {
@@ -465,7 +468,8 @@ impl<D: Disk + Clone> LogView<D> {
                         Err(error) => report.note(Problem::Chapter(Box::new(error))),
                     }
                     report.chapters += 1;
-                    (report.sealed, report.seal) = (seal.last.index, Some(seal.hash()));
+                    report.sealed = seal.last.index;
+                    report.seal = Some(seal.hash());
                     seals.push(seal);
                 }
                 Ok(None) => return (seals, pruned),

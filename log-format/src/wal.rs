@@ -132,7 +132,8 @@ impl<D: Disk> Wal<D> {
             return Err(RecoverError::Exists { directory });
         }
         let mut spares = Spares::open(Arc::clone(&disk), &directory, setup.options, WhenFull::SpendReserve)?;
-        let (blank, stamp) = (spares.take()?, (setup.stamps)());
+        let blank = spares.take()?;
+        let stamp = (setup.stamps)();
         let header = FileHeader {
             identity: setup.identity,
             sequence: FIRST_FILE,
@@ -291,7 +292,8 @@ impl<D: Disk> Wal<D> {
 
     /// Refuses an invalid batch, which only a bug of the caller can cause; nothing was written.
     fn check(&self, batch: &Batch<'_>) -> Result<(), AppendError> {
-        let (size, limit) = (batch::batch_bytes(batch), self.max_batch());
+        let size = batch::batch_bytes(batch);
+        let limit = self.max_batch();
         if limit < size {
             return Err(AppendError::TooLarge { size, limit });
         }
@@ -335,7 +337,8 @@ impl<D: Disk> Wal<D> {
         if self.current.file_bytes < self.current.offset.saturating_add(size) {
             self.roll(self.current.file_bytes.saturating_mul(2))?;
         }
-        let (offset, number) = (self.current.offset, self.current.next);
+        let offset = self.current.offset;
+        let number = self.current.next;
         batch::seal(&mut self.buffer, &mut header, self.current.nonce, number);
         self.current.file.write_at(offset, &self.buffer)?;
         self.sync()?;

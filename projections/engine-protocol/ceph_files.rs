@@ -43,7 +43,8 @@ pub fn read_ceph_files(
     let advice = "the file has no mon_host; give what `ceph config generate-minimal-conf` prints";
     let (_, monitors) = own.cloned().ok_or_else(|| ("ceph_config", advice.to_owned()))?;
     let user = client.strip_prefix("client.").unwrap_or(client).to_owned();
-    let (pool, key) = (CephPool { monitors, pool: pool.to_owned(), user }, Password(key.clone()));
+    let pool = CephPool { monitors, pool: pool.to_owned(), user };
+    let key = Password(key.clone());
     check_ceph_pool(&pool, &key).map(|()| (pool, key))
 }
 
@@ -71,7 +72,8 @@ fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String,
         return Err((member, "the file has more than 32 KiB; leave out what clients do not need".to_owned()));
     }
     let text = user_text::decode(text.as_bytes()).text.replace("\\\n", "");
-    let (mut section, mut found) = ("", Vec::new());
+    let mut section = "";
+    let mut found = Vec::new();
     for line in text.lines().filter_map(|line| line.split(['#', ';']).next()).map(str::trim) {
         if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             section = name.trim();

@@ -124,7 +124,8 @@ impl Listing {
                         <= self.began_at.saturating_sub(listed.touched)
             });
             if !is_current && listed.kind == 'f' {
-                (pass.files, pass.bytes) = (pass.files + 1, pass.bytes.saturating_add(listed.size));
+                pass.files = pass.files + 1;
+                pass.bytes = pass.bytes.saturating_add(listed.size);
             }
             if !is_current || path == MACHINE_ID_FILE.as_bytes() {
                 let with_folders = std::iter::successors(Some(path.as_slice()), |path| folder_of(path));

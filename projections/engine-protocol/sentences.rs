@@ -115,7 +115,8 @@ fn fill(template: &str, values: &[&dyn Display]) -> String {
 
 fn find<'a>(code: &'static str, template: &str, text: &'a str) -> Option<Recognised<'a>> {
     let (start, rest) = parts(template);
-    let (mut found, mut text) = (Recognised { code, name: None, error: None }, text.split_once(start)?.1);
+    let mut found = Recognised { code, name: None, error: None };
+    let mut text = text.split_once(start)?.1;
     for (hole, words) in rest {
         let (value, after) = if words.is_empty() { (text, "") } else { text.split_once(words)? };
         match hole {

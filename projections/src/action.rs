@@ -421,7 +421,8 @@ pub(crate) fn targets(event: &Event) -> Vec<Target> {
             return vec![Target { kind: "settings", name: name.to_owned() }];
         }
     }
-    let (fields, mut targets) = (event.fields(), Vec::new());
+    let fields = event.fields();
+    let mut targets = Vec::new();
     for (name, kind) in audited(event.kind()).into_iter().flat_map(|audited| audited.targets) {
         let values = fields.iter().filter(|field| field.name == *name);
         targets.extend(values.flat_map(|field| texts(&field.value)).map(|name| Target { kind, name }));

@@ -124,7 +124,8 @@ impl Backtest {
                 Replay::Keep => add(recorded, recorded.event.clone()),
                 Replay::Decide(event) => {
                     self.observations = self.observations.saturating_add(1);
-                    let (id, observed_at) = (*command, recorded.observed_at);
+                    let id = *command;
+                    let observed_at = recorded.observed_at;
                     let body = CommandBody::Observe(event);
                     let command = Command { id, origin: *origin, observed_at, by: Caller::SYSTEM, body };
                     decide_again(&self.model, &command, *at)
@@ -271,7 +272,8 @@ enum Replay {
 /// for the past state when two sets of settings are compared.
 pub fn model_of(known_sources: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
-    let (command, origin) = (CommandId::default(), Origin { host, incarnation, sequence });
+    let command = CommandId::default();
+    let origin = Origin { host, incarnation, sequence };
     let recorded = |event| Recorded { observed_at: Timestamp::default(), salt: Salt::default(), event };
     let events = known_sources.into_iter().map(recorded).collect();
     let mut model = Model::default();
@@ -295,7 +297,10 @@ pub fn known_sources(views: &ReadModels, now: Timestamp) -> Vec<Event> {
         }))
     });
     let allowed = views.denylist.listed(AddressList::Allow, now).map(|row| {
-        let (network, until, by, note) = (row.network, row.until, Actor::System, Text::default());
+        let network = row.network;
+        let until = row.until;
+        let by = Actor::System;
+        let note = Text::default();
         DenylistEvent::AddressAllowed(AddressAllowed { network, until, by, note })
     });
     let denied = views.denylist.listed(AddressList::Deny, now);
@@ -331,7 +336,8 @@ impl Penalties {
                 | Event::Erased(_) => continue,
             };
             if let BlockReason::Attack { rule, evidence, .. } = reason {
-                let (rule, evidence) = (*rule, *evidence);
+                let rule = *rule;
+                let evidence = *evidence;
                 self.add(
                     source,
                     Penalty { since: envelope.accepted_at, blocks: 1, sanction, rule, evidence },
@@ -344,7 +350,8 @@ impl Penalties {
         let is_full = MAX_PENALTIES <= self.by_source.len();
         match self.by_source.get_mut(&source) {
             Some(held) => {
-                let (since, blocks) = (held.since, held.blocks.saturating_add(1));
+                let since = held.since;
+                let blocks = held.blocks.saturating_add(1);
                 let hardest = if held.sanction < penalty.sanction { penalty } else { *held };
                 *held = Penalty { since, blocks, ..hardest };
             }
@@ -374,7 +381,8 @@ impl Penalties {
             !self.by_source.contains_key(source) // Those of both come with the first.
         }));
         let differences = sources.filter_map(|source| {
-            let (was, would) = (self.by_source.get(source).copied(), others.by_source.get(source).copied());
+            let was = self.by_source.get(source).copied();
+            let would = others.by_source.get(source).copied();
             let change = match (was, would) {
                 (None, Some(_)) => Change::Blocked,
                 (Some(_), None) => Change::Spared,

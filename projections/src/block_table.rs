@@ -272,7 +272,9 @@ impl<T> BlockTable<T> {
 
     /// Blocked networks within a network; ended blocks included.
     pub(crate) fn networks_within(&self, network: &IpNet) -> impl Iterator<Item = IpNet> {
-        let (first, last, shortest) = (network.network(), network.broadcast(), network.prefix_len());
+        let first = network.network();
+        let last = network.broadcast();
+        let shortest = network.prefix_len();
         self.by_address.range(first..=last).flat_map(move |(base, blocks)| {
             blocks.iter().filter_map(move |block| match block.scope {
                 Scope::Prefix(length) if shortest <= length => IpNet::new(*base, length).ok(),
@@ -531,7 +533,8 @@ mod tests {
         let mut table = BlockTable::default();
         table.insert(address(1), block(1, Sanction::Block, 50), at(1));
         for number in 0..300_u32 {
-            let (scope, system) = (Scope::AroundPhones, Some(IpAddr::from(number.to_be_bytes())));
+            let scope = Scope::AroundPhones;
+            let system = Some(IpAddr::from(number.to_be_bytes()));
             table.insert(address(1), Block { scope, system, ..block(2, Sanction::Block, 100) }, at(1));
         }
         assert_eq!(table.at_systems(address(1), at(2)).count(), MAX_BLOCKS_AT_SYSTEMS);

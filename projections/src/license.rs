@@ -102,7 +102,9 @@ impl LicenseFile {
         if MAX_FILE_BYTES < bytes.len() {
             return wrong(format!("it has more than {MAX_FILE_BYTES} bytes"));
         }
-        let (text, begin, end) = (kept(bytes), kept(BEGIN.as_bytes()), kept(END.as_bytes()));
+        let text = kept(bytes);
+        let begin = kept(BEGIN.as_bytes());
+        let end = kept(END.as_bytes());
         let Some((_, rest)) = text.split_once(&begin) else {
             return match text.is_empty() {
                 true => wrong("it is empty".to_owned()),

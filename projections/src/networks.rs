@@ -157,7 +157,8 @@ mod tests {
     #[test]
     fn ended_entries_are_not_found() {
         let mut list = NetworkList::new();
-        let (wide, narrow): (IpNet, IpNet) = ("10.0.0.0/8".parse().unwrap(), "10.1.2.3/32".parse().unwrap());
+        let wide: IpNet = "10.0.0.0/8".parse().unwrap();
+        let narrow: IpNet = "10.1.2.3/32".parse().unwrap();
         list.insert(wide, None);
         list.insert(narrow, Some(Timestamp::from_seconds(9)));
         list.insert(narrow, Some(NOW));

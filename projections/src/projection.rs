@@ -120,7 +120,8 @@ pub struct Progress {
 impl Progress {
     /// The progress of this projection; it takes as long as hashing its state.
     pub fn of<P: Projection>(projection: &P) -> Self {
-        let (applied, state_hash) = (projection.applied(), projection.state_hash());
+        let applied = projection.applied();
+        let state_hash = projection.state_hash();
         Self { name: P::NAME, version: P::VERSION, applied, state_hash }
     }
 }
@@ -210,8 +211,11 @@ const CHECKSUM_BYTES: usize = 32;
 impl Checkpoint {
     /// Saves a projection's state.
     pub fn of<P: Projection>(projection: &P) -> Result<Self, CheckpointError> {
-        let (name, version, applied) = (P::NAME.to_owned(), P::VERSION, projection.applied());
-        let (state_hash, state) = (projection.state_hash(), projection.encode()?);
+        let name = P::NAME.to_owned();
+        let version = P::VERSION;
+        let applied = projection.applied();
+        let state_hash = projection.state_hash();
+        let state = projection.encode()?;
         Ok(Self { name, version, applied, state_hash, state })
     }
 
@@ -228,7 +232,8 @@ impl Checkpoint {
     /// Restores the state, if name and version match.
     pub fn open<P: Projection>(&self, find: FindPart<'_>) -> Result<P, CheckpointError> {
         if self.name != P::NAME || self.version != P::VERSION {
-            let (name, version) = (self.name.clone(), self.version);
+            let name = self.name.clone();
+            let version = self.version;
             return Err(CheckpointError::Foreign { name, version });
         }
         let state = P::decode(&self.state, find)?;

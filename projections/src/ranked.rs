@@ -75,7 +75,8 @@ impl<T: Ord + Copy> Ranked<T> {
 
     /// The items from a position on, in order.
     pub(crate) fn iter_from(&self, position: usize) -> impl Iterator<Item = T> {
-        let (mut number, mut skip) = (0, position);
+        let mut number = 0;
+        let mut skip = position;
         while let Some(chunk) = self.chunks.get(number).filter(|chunk| chunk.len() <= skip) {
             skip -= chunk.len();
             number += 1;
@@ -125,7 +126,8 @@ mod tests {
 
     #[test]
     fn items_are_found_by_position_after_any_changes() {
-        let (mut ranked, mut expected) = (Ranked::default(), BTreeSet::new());
+        let mut ranked = Ranked::default();
+        let mut expected = BTreeSet::new();
         let scattered = |number: u32| number.wrapping_mul(2_654_435_761) % 20_000;
         for number in 0..20_000 {
             ranked.insert(scattered(number));

@@ -191,7 +191,8 @@ pub struct AlertReach {
 impl AlertReach {
     /// Where the alerts of this cluster go.
     pub fn of(shown: Hosting<'_>) -> Self {
-        let (views, mail) = (shown.views, &shown.views.mail);
+        let views = shown.views;
+        let mail = &shown.views.mail;
         Self {
             addresses: mail.alert_addresses(&views.accounts, shown.compute),
             has_mail_server: mail.server.is_some(),
@@ -414,7 +415,8 @@ fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(Ga
     let mut is_beyond = |address| {
         compute.network_with(address).and_then(|network| compute.routing_of(network).on_move).is_some_and(
             |hook| {
-                let (limit, all) = (compute.hook_limit(&hook), switched.entry(hook).or_default());
+                let limit = compute.hook_limit(&hook);
+                let all = switched.entry(hook).or_default();
                 let has_room = limit.is_none_or(|limit| all.len() < limit as usize);
                 !(all.contains(&address) || (has_room && all.insert(address)))
             },

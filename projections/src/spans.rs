@@ -27,7 +27,8 @@ impl AddressRange {
 pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRange, T)> {
     let mut ranges = Vec::new();
     // The networks around the present one, and the first address that is in no range yet.
-    let (mut around, mut next): (Vec<(IpNet, T)>, Option<IpAddr>) = (Vec::new(), None);
+    let mut around: Vec<(IpNet, T)> = Vec::new();
+    let mut next: Option<IpAddr> = None;
     let mut push = |first: Option<IpAddr>, last: Option<IpAddr>, value: T| {
         let range = first.zip(last).map(|(first, last)| AddressRange { first, last });
         ranges.extend(range.filter(|range| range.first <= range.last).map(|range| (range, value)));

@@ -101,12 +101,14 @@ impl Countries {
     /// Walks the file's tree, and keeps only where a country begins.
     fn gather(reader: &Reader<&[u8]>, bytes: &[u8]) -> Result<Self, Endless> {
         let metadata = reader.metadata();
-        let (nodes, record_bits) = (metadata.node_count, metadata.record_size);
+        let nodes = metadata.node_count;
+        let record_bits = metadata.record_size;
         let tree = Tree { bytes, nodes, record_bits, has_v6: metadata.ip_version == 6 };
         // By record: a few hundred for hundreds of thousands of networks.
         let mut known = BTreeMap::new();
         let mut country = |record, address| *known.entry(record).or_insert_with(|| look_up(reader, address));
-        let ([mut v4, mut v6], mut aliases) = ([bytes.len() / 4; 2].map(Borders::with_room), Vec::new());
+        let [mut v4, mut v6] = [bytes.len() / 4; 2].map(Borders::with_room);
+        let mut aliases = Vec::new();
         tree.each_v4(|Part { record, first, .. }| v4.push(first, country(record, ipv4(first).into())))?;
         tree.each_v6(|Part { record, first, open }| {
             let is_alias = record < nodes;
@@ -134,7 +136,8 @@ impl Countries {
 
     /// All networks whose country is wanted.
     pub fn networks(&self, wanted: impl Fn(Country) -> bool) -> Networks {
-        let (v4, v6) = (self.v4.stretches(u32::MAX.into(), &wanted), self.v6.stretches(u128::MAX, &wanted));
+        let v4 = self.v4.stretches(u32::MAX.into(), &wanted);
+        let v6 = self.v6.stretches(u128::MAX, &wanted);
         let ipv6 = Ipv6Addr::from_bits;
         Networks {
             v4: v4.into_iter().map(|(first, last)| ipv4(first)..=ipv4(last)).collect(),
@@ -285,7 +288,8 @@ mod tests {
             let node = |at: usize| u32::from_be_bytes(*bytes[at..].first_chunk().unwrap()) as usize;
             (1..bits).fold(0, |at, bit| node(at) * 8 + (address >> (127 - bit) & 1) as usize * 4)
         };
-        let (v4, six_to_four) = (record(&bytes, 0, 96), record(&bytes, 0x2002 << 112, 16));
+        let v4 = record(&bytes, 0, 96);
+        let six_to_four = record(&bytes, 0x2002 << 112, 16);
         bytes.copy_within(v4..v4 + 4, six_to_four);
         let countries = Countries::read(&bytes).unwrap();
         let of = |address: &str| countries.of(address.parse().unwrap());

@@ -93,7 +93,8 @@ impl<'a> Name<'a> {
             && let Some((length, after)) = rest.split_first()
             && let Some(after) = after.get(usize::from(*length)..)
         {
-            (rest, skip) = (after, skip - 1);
+            rest = after;
+            skip = skip - 1;
         }
         Self(rest)
     }

@@ -78,7 +78,8 @@ fn invalid_names_are_refused() {
 
 #[test]
 fn random_subdomains_have_their_end_in_common() {
-    let (one, other) = (wire("x7f3.example.com"), wire("k2.q.example.com"));
+    let one = wire("x7f3.example.com");
+    let other = wire("k2.q.example.com");
     assert_eq!(Name(&one).suffix(2), Name(&other).suffix(2));
     assert_eq!(text(Name(&one).suffix(2)), "example.com");
     assert_eq!(Name(&one).suffix(9), Name(&one));

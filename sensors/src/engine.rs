@@ -314,7 +314,8 @@ impl Engine {
     /// The source's block ended or was removed. The source starts again with clean counters.
     #[cold]
     pub fn mark_unblocked(&mut self, source: IpAddr) {
-        let (source, now) = (source.to_canonical(), self.timeline.now());
+        let source = source.to_canonical();
+        let now = self.timeline.now();
         self.blocked.unblock(source);
         self.reports.release(Subject::of(source), now);
         self.bad_registrations.forget(source);

@@ -208,12 +208,14 @@ impl Partial {
             return Added::Incomplete;
         }
         let bytes = fragment.bytes.get(..fragment.bytes.len() - spare).unwrap_or_default();
-        let (begin, end) = (fragment.offset, fragment.offset.saturating_add(bytes.len()));
+        let begin = fragment.offset;
+        let end = fragment.offset.saturating_add(bytes.len());
         let contradicts = (fragment.is_last && end < self.length) || (self.has_last && self.length < end);
         if contradicts || begin == end || MAX_LENGTH < end {
             return Added::Contradictory;
         }
-        (self.length, self.has_last) = (self.length.max(end), self.has_last || fragment.is_last);
+        self.length = self.length.max(end);
+        self.has_last = self.has_last || fragment.is_last;
         let place = self.parts.partition_point(|(_, known)| *known <= begin);
         match self.parts.get(place) {
             Some((from, to)) if *from <= begin && end <= *to => return Added::Incomplete,

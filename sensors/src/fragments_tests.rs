@@ -9,7 +9,8 @@ fn fragments() -> Fragments {
 }
 
 fn piece(identification: u32, offset: usize, is_last: bool, bytes: &[u8]) -> Fragment<'_> {
-    let (source, destination) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
+    let source = IpAddr::from([192, 0, 2, 1]);
+    let destination = IpAddr::from([192, 0, 2, 2]);
     Fragment { source, destination, protocol: 17, identification, offset, is_last, bytes, tunnel: None }
 }
 
@@ -27,7 +28,8 @@ fn cut(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
 
 #[test]
 fn a_packet_may_come_in_the_smallest_pieces() {
-    let (bytes, mut fragments) = (vec![7; 9_000], fragments());
+    let bytes = vec![7; 9_000];
+    let mut fragments = fragments();
     let whole = cut(&bytes, 8).iter().find_map(|piece| fragments.add(piece, NOW));
     assert_eq!(whole.map(|whole| whole.bytes).as_ref(), Some(&bytes));
 }
@@ -51,7 +53,8 @@ fn pieces_make_the_packet_in_any_order_and_however_often_they_come() {
 
 #[test]
 fn packets_of_the_same_moment_do_not_mix() {
-    let (one, two) = ([1_u8; 16], [2_u8; 16]);
+    let one = [1_u8; 16];
+    let two = [2_u8; 16];
     let mut fragments = fragments();
     assert_eq!(fragments.add(&piece(1, 0, false, &one[..8]), NOW), None);
     assert_eq!(fragments.add(&piece(2, 0, false, &two[..8]), NOW), None);
@@ -64,7 +67,8 @@ fn packets_of_the_same_moment_do_not_mix() {
 
 #[test]
 fn a_forged_piece_in_a_tunnel_spoils_nothing_outside_it() {
-    let (one, two) = ([1_u8; 16], [2_u8; 16]);
+    let one = [1_u8; 16];
+    let two = [2_u8; 16];
     let ends = (IpAddr::from([203, 0, 113, 7]), IpAddr::from([192, 0, 2, 2]));
     let tunnel = Tunnel::within(None, ends);
     let mut fragments = fragments();
@@ -78,7 +82,8 @@ fn a_forged_piece_in_a_tunnel_spoils_nothing_outside_it() {
 
 #[test]
 fn a_contradicted_packet_is_discarded_and_can_start_again() {
-    let (a, b) = ([1_u8; 16], [2_u8; 16]);
+    let a = [1_u8; 16];
+    let b = [2_u8; 16];
     let spoilers = [
         ("overlaps in part", piece(1, 8, false, &b)),
         ("is empty", piece(1, 16, false, &b[..7])),
@@ -100,7 +105,8 @@ fn a_contradicted_packet_is_discarded_and_can_start_again() {
 
 #[test]
 fn of_two_fragments_for_the_same_bytes_the_first_counts() {
-    let (a, b) = ([1_u8; 20], [2_u8; 16]);
+    let a = [1_u8; 20];
+    let b = [2_u8; 16];
     let mut fragments = fragments();
     // The four bytes beyond whole units are cut off.
     for fragment in [piece(1, 0, false, &a), piece(1, 0, false, &b), piece(1, 8, false, &b[..8])] {
@@ -113,7 +119,8 @@ fn of_two_fragments_for_the_same_bytes_the_first_counts() {
 fn a_sender_hides_no_packet_behind_his_incomplete_ones() {
     for (between, is_whole) in [(MAX_DISTANCE - 1, true), (MAX_DISTANCE, false)] {
         let mut fragments = fragments();
-        let (before, after) = (100..300, 300..300 + between);
+        let before = 100..300;
+        let after = 300..300 + between;
         for identification in before.chain([1]).chain(after) {
             fragments.add(&piece(identification, 0, false, &[0; 8]), NOW);
         }

@@ -100,7 +100,8 @@ pub fn reassembly(bytes: &[u8]) {
     while let Some(([name, place, flags, length], after)) = rest.split_first_chunk() {
         let (piece, after) = after.split_at_checked(usize::from(*length)).unwrap_or((after, &[]));
         rest = after;
-        let (source, destination) = (IpAddr::from([192, 0, 2, *name]), IpAddr::from([192, 0, 2, 2]));
+        let source = IpAddr::from([192, 0, 2, *name]);
+        let destination = IpAddr::from([192, 0, 2, 2]);
         let fragment = Fragment {
             source,
             destination,
@@ -159,7 +160,8 @@ pub fn stream(bytes: &[u8]) {
 fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> Vec<StreamItem> {
     let mut streams = Streams::new(KEY);
     streams.set_websocket_ports(vec![PortRange { first: 8_088, last: 8_088 }]);
-    let (client, server) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([198, 51, 100, 10]));
+    let client = IpAddr::from([192, 0, 2, 1]);
+    let server = IpAddr::from([198, 51, 100, 10]);
     let forth = Segment {
         source: client,
         source_port: 40_000,
@@ -171,7 +173,8 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
         payload: &[],
         is_tunnelled: false,
     };
-    let (source_port, destination_port) = (forth.destination_port, forth.source_port);
+    let source_port = forth.destination_port;
+    let destination_port = forth.source_port;
     let back = Segment { source: server, source_port, destination: client, destination_port, ..forth };
     streams.add(&forth);
     streams.add(&Segment { sequence: 5_000, acknowledged: 101, flags: 0x12, ..back });

@@ -291,7 +291,8 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
     chunk(kind::SOURCE_PORT, &source_port.to_be_bytes())?;
     chunk(kind::DESTINATION_PORT, &destination_port.to_be_bytes())?;
     if let Some(at) = at {
-        let (seconds, nanos) = (at.nanos() / 1_000_000_000, at.nanos() % 1_000_000_000);
+        let seconds = at.nanos() / 1_000_000_000;
+        let nanos = at.nanos() % 1_000_000_000;
         chunk(kind::SECONDS, &u32::try_from(seconds).ok()?.to_be_bytes())?;
         chunk(kind::MICROSECONDS, &u32::try_from(nanos / 1_000).ok()?.to_be_bytes())?;
     }

@@ -141,7 +141,8 @@ proptest! {
         texts in any::<[Vec<u8>; 3]>(),
     ) {
         let [key, correlation, payload] = &texts;
-        let (source, destination) = (source.to_canonical(), destination.to_canonical());
+        let source = source.to_canonical();
+        let destination = destination.to_canonical();
         prop_assume!(!source.is_unspecified() || !destination.is_unspecified());
         let at = at.map(|(seconds, micros)| {
             Timestamp::from_nanos(u64::from(seconds) * 1_000_000_000 + u64::from(micros) * 1_000)

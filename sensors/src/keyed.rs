@@ -22,7 +22,8 @@ pub(crate) struct Key {
 impl Key {
     pub(crate) const fn new(secret: [u8; 16]) -> Self {
         let [a, b, c, d, e, f, g, h, rest @ ..] = secret;
-        let (first, second) = (u64::from_le_bytes([a, b, c, d, e, f, g, h]), u64::from_le_bytes(rest));
+        let first = u64::from_le_bytes([a, b, c, d, e, f, g, h]);
+        let second = u64::from_le_bytes(rest);
         Self { first, second, factor: fold(second ^ DENSE, DENSE ^ first.rotate_left(32)) | 1 }
     }
 
@@ -324,7 +325,8 @@ const fn lower(word: u64) -> u64 {
     const EACH: u64 = u64::MAX / 0xff;
     // Each sum carries into the high bit of the bytes from that character on.
     let ascii = word & (0x7f * EACH);
-    let (from_a, after_z) = (ascii + (0x80 - b'A' as u64) * EACH, ascii + (0x7f - b'Z' as u64) * EACH);
+    let from_a = ascii + (0x80 - b'A' as u64) * EACH;
+    let after_z = ascii + (0x7f - b'Z' as u64) * EACH;
     word | (from_a & !after_z & !word & (0x80 * EACH)) >> 2
 }
 

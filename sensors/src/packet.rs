@@ -252,9 +252,11 @@ pub(crate) fn read_ipv4(bytes: &[u8]) -> Option<Carried<'_>> {
     if header_length < 20 || header_length > length {
         return None;
     }
-    let (source, destination) = (Ipv4Addr::new(s0, s1, s2, s3).into(), Ipv4Addr::new(d0, d1, d2, d3).into());
+    let source = Ipv4Addr::new(s0, s1, s2, s3).into();
+    let destination = Ipv4Addr::new(d0, d1, d2, d3).into();
     let bytes = bytes.get(header_length..length)?;
-    let (offset, is_last) = (u16::from_be_bytes([flags & 0x1f, offset]), flags & 0x20 == 0);
+    let offset = u16::from_be_bytes([flags & 0x1f, offset]);
+    let is_last = flags & 0x20 == 0;
     if is_last && offset == 0 {
         return read_transport(protocol, (source, destination), bytes);
     }
@@ -297,7 +299,8 @@ fn read_ipv6_payload(mut next: u8, addresses: (IpAddr, IpAddr), mut bytes: &[u8]
                 let is_last = low & 1 == 0;
                 // An atomic fragment is a whole packet (RFC 6946).
                 if offset != 0 || !is_last {
-                    let ((source, destination), protocol) = (addresses, *protocol);
+                    let (source, destination) = addresses;
+                    let protocol = *protocol;
                     let identification = u32::from_be_bytes(*id.first_chunk()?);
                     let tunnel = None;
                     return Some(Carried::Packet(Packet::Fragment(Fragment {
@@ -341,7 +344,8 @@ fn read_transport(protocol: u8, addresses: (IpAddr, IpAddr), bytes: &[u8]) -> Op
 /// with their ports. The quoted packet is not decoded further. A real error goes to its sender; a
 /// scanner might forge others to excuse itself.
 fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'static>> {
-    let (kind, quote) = (*bytes.first()?, bytes.get(8..)?);
+    let kind = *bytes.first()?;
+    let quote = bytes.get(8..)?;
     let (source, victim, carried, ports): (IpAddr, IpAddr, u8, &[u8]) = match (protocol, kind) {
         (1, 3) => {
             let header: &[u8; 20] = quote.first_chunk()?;

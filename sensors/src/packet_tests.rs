@@ -192,11 +192,13 @@ fn a_tcp_segment_is_read_behind_its_options() {
 
 #[test]
 fn reassembled_packets_are_read_like_others() {
-    let (source, destination) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
+    let source = IpAddr::from([192, 0, 2, 1]);
+    let destination = IpAddr::from([192, 0, 2, 2]);
     let whole = Whole { source, destination, protocol: 17, bytes: udp(b"hello"), tunnel: None };
     assert_eq!(super::decode_whole(&whole).0, expected("192.0.2.1", b"hello"));
     let options = [&[17_u8, 0, 0, 0, 0, 0, 0, 0][..], &udp(b"hello")].concat();
-    let (source, destination) = ("2001:db8::1".parse().unwrap(), "::1".parse().unwrap());
+    let source = "2001:db8::1".parse().unwrap();
+    let destination = "::1".parse().unwrap();
     let whole = Whole { source, destination, protocol: 60, bytes: options, tunnel: None };
     assert_eq!(super::decode_whole(&whole).0, expected("2001:db8::1", b"hello"));
     let nested = Whole { protocol: 44, bytes: vec![17, 0, 0, 1, 0, 0, 0, 7, 1, 2], ..whole };
@@ -211,7 +213,8 @@ fn through(bytes: &[u8]) -> (Packet<'_>, Option<Tunnel>) {
 #[test]
 fn packets_in_tunnels_are_read() {
     let v6: Ipv6Addr = "2001:db8::1".parse().unwrap();
-    let (four, six) = (ipv4(17, [0, 0], &udp(b"hello")), ipv6_packet(17, v6, &udp(b"hello")));
+    let four = ipv4(17, [0, 0], &udp(b"hello"));
+    let six = ipv6_packet(17, v6, &udp(b"hello"));
     let ethernet = tagged(&[0x81, 0, 0, 7, 8, 0], &four);
     let gre = |flags: u8, kind: [u8; 2], options: &[u8], inner: &[u8]| {
         ipv4(47, [0, 0], &[&[flags, 0][..], &kind, options, inner].concat())
@@ -267,7 +270,8 @@ fn a_segment_of_a_tunnel_says_so_and_fragments_keep_theirs() {
     let bytes = ipv4(4, [0, 0], &piece);
     let (Packet::Fragment(fragment), tunnel) = through(&bytes) else { panic!("no fragment") };
     assert!(tunnel.is_some() && fragment.tunnel == tunnel);
-    let (source, destination) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
+    let source = IpAddr::from([192, 0, 2, 1]);
+    let destination = IpAddr::from([192, 0, 2, 2]);
     let whole = Whole { source, destination, protocol: 4, bytes: piece, tunnel: None };
     let (Packet::Fragment(fragment), _) = decode_whole(&whole) else { panic!("no fragment") };
     assert_eq!(fragment.tunnel, tunnel);

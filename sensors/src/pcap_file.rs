@@ -69,7 +69,8 @@ impl PcapFile {
         match self.records.as_mut().map(Records::next) {
             Some(Next::Record(record)) => {
                 self.count = number;
-                let (bytes, link) = (self.records.as_ref()?.bytes(&record), self.link);
+                let bytes = self.records.as_ref()?.bytes(&record);
+                let link = self.link;
                 return Some(Ok(Frame {
                     at: record.at,
                     link,
@@ -87,7 +88,8 @@ impl PcapFile {
         self.passed = self.count;
         match skipped.and_then(|()| self.capture.next_packet()) {
             Ok(packet) => {
-                (self.count, self.passed) = (number, number);
+                self.count = number;
+                self.passed = number;
                 Some(Ok(frame(&packet, self.link, number)))
             }
             Err(pcap::Error::NoMorePackets) => None,

@@ -40,9 +40,11 @@ proptest! {
 fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
     let path = std::env::temp_dir().join(format!("palisade-records-{name}-{}", std::process::id()));
     std::fs::write(&path, bytes).unwrap();
-    let (both, alone) = (PcapFile::open(&path), PcapFile::open(&path));
+    let both = PcapFile::open(&path);
+    let alone = PcapFile::open(&path);
     std::fs::remove_file(&path).unwrap();
-    let (mut both, mut alone) = (both.unwrap(), PcapFile { records: None, ..alone.unwrap() });
+    let mut both = both.unwrap();
+    let mut alone = PcapFile { records: None, ..alone.unwrap() };
     loop {
         match (both.next(), alone.next()) {
             (Some(Ok(frame)), Some(Ok(expected))) => assert_eq!(frame, expected),

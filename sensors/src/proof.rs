@@ -576,7 +576,8 @@ mod tests {
 
     #[test]
     fn a_tag_that_another_source_was_sent_is_no_proof() {
-        let (mut echo, other) = (echo(100), address("203.0.113.9"));
+        let mut echo = echo(100);
+        let other = address("203.0.113.9");
         for source in [other, other, SOURCE, SOURCE] {
             echo.sent_tag(source, VICTIM, b"constant", TagOrigin::Refused, at(0));
         }

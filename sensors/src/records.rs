@@ -88,7 +88,8 @@ impl<R: Read> Records<R> {
     fn record(&mut self) -> Option<Record> {
         let header: &[u8; RECORD_HEADER] = self.block.get(self.unread.start..)?.first_chunk()?;
         let [seconds, fraction, captured, original_length] = words(header);
-        let (captured, nanos) = (captured as usize, u64::from(fraction) * self.unit);
+        let captured = captured as usize;
+        let nanos = u64::from(fraction) * self.unit;
         // Releases of libpcap differ in whether these numbers have a sign.
         if self.longest < captured || i32::try_from(seconds).is_err() || SECOND <= nanos {
             return None;

@@ -62,7 +62,8 @@ pub(crate) struct ServerLookup {
 
 impl ServerLookup {
     pub(crate) fn new(all: &[VirtualServer], key: Key) -> Self {
-        let (mut by_mac, mut by_address) = (HashMap::with_hasher(key), HashMap::with_hasher(key));
+        let mut by_mac = HashMap::with_hasher(key);
+        let mut by_address = HashMap::with_hasher(key);
         let mut nics: Vec<(GuestNic, usize)> = Vec::new();
         for (index, server) in all.iter().enumerate() {
             by_address.extend(server.addresses.iter().map(|address| (*address, index)));

@@ -113,7 +113,9 @@ impl Signal {
     }
 
     fn of(message: &Message<'_>, bytes: &[u8], hop: Hop) -> Option<Self> {
-        let (cseq, from, to) = (message.cseq()?, message.from()?, message.to()?);
+        let cseq = message.cseq()?;
+        let from = message.from()?;
+        let to = message.to()?;
         let is_peers_request = message.status().is_some() == hop.is_sent;
         let may_have_sdp = matches!(cseq.method, b"INVITE" | b"ACK" | b"UPDATE" | b"PRACK");
         Some(Self {

@@ -406,7 +406,8 @@ impl Streams {
             [(half_open.client, Some(half_open.opened)), (half_open.client.other(), half_open.answered)];
         for (side, number) in numbers {
             let Some(number) = number else { continue };
-            let (order, framer) = (Order::opened(number), Framer::new(service, true));
+            let order = Order::opened(number);
+            let framer = Framer::new(service, true);
             *connection.half_mut(side) = Half { order, framer, opened: Some(number), is_proven: false };
         }
         connection
@@ -486,7 +487,8 @@ impl Streams {
         self.unsettled_bytes = self.unsettled_bytes.saturating_sub(held);
         self.settled_bytes += held;
         let share = self.shares.entry(source).or_default();
-        (share.connections, share.bytes) = (share.connections + 1, share.bytes + held);
+        share.connections = share.connections + 1;
+        share.bytes = share.bytes + held;
         connection.is_settled = true;
         self.settled.insert(*ends, connection);
     }
@@ -519,7 +521,8 @@ impl Streams {
     /// Updates the total for a connection that held `before` bytes.
     fn count_bytes(&mut self, ends: &Ends, before: usize) {
         let Some(connection) = self.connection_mut(ends) else { return };
-        let (held, is_settled) = (connection.held(), connection.is_settled);
+        let held = connection.held();
+        let is_settled = connection.is_settled;
         let source = source_of(end(ends, connection.client).0);
         if !is_settled {
             self.unsettled_bytes = (self.unsettled_bytes + held).saturating_sub(before);

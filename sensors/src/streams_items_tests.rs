@@ -266,7 +266,8 @@ proptest! {
         ends.sort_unstable();
         let from = if is_server { Server } else { Client };
         let talk = || Talk::new(if is_web { 8_080 } else { 5_060 });
-        let (mut whole, mut split) = (talk(), talk());
+        let mut whole = talk();
+        let mut split = talk();
         let expected = [whole.say(from, &bytes), whole.flagged(from, FIN | ACK, b"")].concat();
         let mut items = Vec::new();
         for pair in ends.windows(2) {

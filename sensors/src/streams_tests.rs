@@ -99,7 +99,9 @@ fn cut<'a>(first: u32, bytes: &'a [u8], places: &[usize]) -> Vec<Segment<'a>> {
 
 #[test]
 fn several_messages_share_a_segment_and_one_takes_many() {
-    let (one, two, three) = (message(1, ""), message(2, "v=0\r\n"), message(3, ""));
+    let one = message(1, "");
+    let two = message(2, "v=0\r\n");
+    let three = message(3, "");
     let all = [&one[..], b"\r\n\r\n", &two, b"\r\n", &three].concat();
     let expected = vec![one, two, three];
     assert_eq!(read(&mut streams(), &cut(1, &all, &[])), expected);
@@ -124,7 +126,8 @@ fn segments_in_any_order_and_twice_give_the_same() {
 
 #[test]
 fn the_first_version_of_a_byte_counts() {
-    let (honest, other) = (message(1, ""), message(9, ""));
+    let honest = message(1, "");
+    let other = message(9, "");
     let mut streams = streams();
     let half = honest.len() / 2;
     let segments = [
@@ -138,7 +141,8 @@ fn the_first_version_of_a_byte_counts() {
 #[test]
 fn a_stream_is_picked_up_where_a_message_begins() {
     let rest = b"half a header\r\nContent-Length: 7\r\n\r\nSIP/2.0";
-    let (request, response) = (message(1, ""), b"SIP/2.0 200 OK\r\nContent-Length: 0\r\n\r\n".to_vec());
+    let request = message(1, "");
+    let response = b"SIP/2.0 200 OK\r\nContent-Length: 0\r\n\r\n".to_vec();
     for whole in [request, response] {
         let bytes = [&rest[..], b"\r\n", &whole].concat();
         for place in 0..bytes.len() {
@@ -149,7 +153,8 @@ fn a_stream_is_picked_up_where_a_message_begins() {
 
 #[test]
 fn after_a_gap_the_next_message_is_read() {
-    let (lost, next) = (message(1, "never seen whole\r\n"), message(2, ""));
+    let lost = message(1, "never seen whole\r\n");
+    let next = message(2, "");
     let bytes = [&lost[..], &next].concat();
     let mut streams = streams();
     let begins = segment(100, ACK, &bytes[..20]);
@@ -165,7 +170,8 @@ fn after_a_gap_the_next_message_is_read() {
 #[test]
 fn the_header_of_a_message_that_is_too_long_is_read_and_what_follows_it() {
     let body = "x".repeat(100_000);
-    let (long, next) = (message(1, &body), message(2, ""));
+    let long = message(1, &body);
+    let next = message(2, "");
     let bytes = [&long[..], &next].concat();
     let places: Vec<usize> = (0..bytes.len()).step_by(1_400).collect();
     let mut streams = streams();
@@ -240,7 +246,8 @@ fn memory_is_bounded() {
 
 #[test]
 fn a_flood_from_false_addresses_pushes_no_honest_connection_out() {
-    let (first, second) = (message(1, "one"), message(2, "two"));
+    let first = message(1, "one");
+    let second = message(2, "two");
     let mut streams = streams();
     for segment in opening() {
         streams.add(&segment);
@@ -320,7 +327,8 @@ fn the_bytes_of_a_source_are_bounded() {
 
 #[test]
 fn segments_with_wrong_numbers_are_ignored_in_a_proven_connection() {
-    let (honest, forged) = (message(1, "honest"), message(2, "forged"));
+    let honest = message(1, "honest");
+    let forged = message(2, "forged");
     let mut streams = streams();
     for segment in opening() {
         streams.add(&segment);

@@ -160,7 +160,8 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
             }
         };
         self.link_newest(index);
-        let (hasher, slots) = (&self.hasher, &self.slots);
+        let hasher = &self.hasher;
+        let slots = &self.slots;
         self.indexes.insert_unique(hasher.hash_one(key), index, |index| {
             slots.get(*index as usize).map_or(0, |slot| hasher.hash_one(slot.key))
         });
@@ -240,7 +241,8 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     fn link_newest(&mut self, index: u32) {
         let second = self.newest;
         if let Some(slot) = self.slot_mut(index) {
-            (slot.older, slot.newer) = (second, NONE);
+            slot.older = second;
+            slot.newer = NONE;
         }
         match self.slot_mut(second) {
             Some(slot) => slot.newer = index,

@@ -34,10 +34,14 @@ fn six_bytes_show_how_a_stream_begins() {
 
 #[test]
 fn used_sessions_differ_from_those_that_are_only_opened() {
-    let (hello, change) = (record(HANDSHAKE, 1, 512), record(CHANGE_CIPHER_SPEC, 1, 1));
-    let (key, finished_12) = (record(HANDSHAKE, 16, 70), record(HANDSHAKE, 0, 40));
-    let (finished_13, data) = (record(APPLICATION_DATA, 9, 53), record(APPLICATION_DATA, 9, 400));
-    let (close_12, close_13) = (record(ALERT, 0, 26), record(APPLICATION_DATA, 9, 19));
+    let hello = record(HANDSHAKE, 1, 512);
+    let change = record(CHANGE_CIPHER_SPEC, 1, 1);
+    let key = record(HANDSHAKE, 16, 70);
+    let finished_12 = record(HANDSHAKE, 0, 40);
+    let finished_13 = record(APPLICATION_DATA, 9, 53);
+    let data = record(APPLICATION_DATA, 9, 400);
+    let close_12 = record(ALERT, 0, 26);
+    let close_13 = record(APPLICATION_DATA, 9, 19);
     let session = |records: &[&Vec<u8>]| records.iter().map(|record| (*record).clone()).collect::<Vec<_>>();
     for (why, records, has_data) in [
         ("1.2", session(&[&hello, &key, &change, &finished_12, &data]), true),

@@ -124,17 +124,22 @@ impl Transactions {
         mut attempt: Attempt,
         now: Timestamp,
     ) -> Option<u64> {
-        let (key, secret) = (self.transaction(path, attempt.kind, request), self.key);
+        let key = self.transaction(path, attempt.kind, request);
+        let secret = self.key;
         let waiting = self.expire(attempt.kind, now);
         if waiting.table.len() == 0 {
             waiting.kinds = 0;
         }
         waiting.kinds |= bit_of(attempt.kind);
         let known = waiting.table.entry(key)?;
-        let (mut pending, mut started, mut is_registered) = (1, now, false);
+        let mut pending = 1;
+        let mut started = now;
+        let mut is_registered = false;
         if let Some(other) = known {
-            let (before, is_waiting) = (other.attempt, 0 < other.pending);
-            (started, is_registered) = (other.started.max(now), other.is_registered);
+            let before = other.attempt;
+            let is_waiting = 0 < other.pending;
+            started = other.started.max(now);
+            is_registered = other.is_registered;
             let is_same_account = (before.account, before.users) == (attempt.account, attempt.users);
             let is_repeated =
                 before.fingerprint == attempt.fingerprint && is_same_account && before.masking == attempt.masking;
@@ -146,7 +151,8 @@ impl Transactions {
             }
             pending = other.pending.saturating_add(1);
         }
-        let (has_response, is_counted) = (false, false);
+        let has_response = false;
+        let is_counted = false;
         *known =
             Some(Transaction { started, pending, has_response, is_registered, is_counted, path, attempt });
         Some(key)
@@ -201,7 +207,8 @@ impl Transactions {
         let Some(Some(transaction)) = self.waiting(kind).table.get_mut(&key) else {
             return Answered::Unknown;
         };
-        let (was_registered, mut attempt) = (transaction.is_registered, transaction.attempt);
+        let was_registered = transaction.is_registered;
+        let mut attempt = transaction.attempt;
         let is_late = kind == AttackKind::Register
             && !transaction.has_response
             && OVERLOADED.0 <= now.since(transaction.started);
@@ -209,7 +216,8 @@ impl Transactions {
             attempt.masking = Masking::Counted;
         }
         if kind == AttackKind::Register && (200..300).contains(&status) {
-            (transaction.is_registered, transaction.started) = (true, now.after(LATE_TIMER));
+            transaction.is_registered = true;
+            transaction.started = now.after(LATE_TIMER);
         }
         let pending = transaction.pending;
         if is_late {

@@ -205,7 +205,8 @@ impl Deframer {
             return None;
         }
         if matches!(frame.opcode, 1 | 2) {
-            (self.is_under_way, self.is_compressed) = (true, is_compressed);
+            self.is_under_way = true;
+            self.is_compressed = is_compressed;
         }
         Some(frame)
     }

@@ -185,7 +185,9 @@ impl ChapterWorker {
     /// The process ends. Its current work is completed as far as the disk allows, without a report.
     pub(crate) fn end(&mut self) {
         let _ = self.finish(&mut Others::default());
-        (self.context, self.in_flight, self.other) = (None, None, None);
+        self.context = None;
+        self.in_flight = None;
+        self.other = None;
         self.queue.clear();
     }
 }

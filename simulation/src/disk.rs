@@ -56,7 +56,8 @@ impl Held {
     /// Whether a reopened log still has this state: no older state, no other vote in the same term,
     /// no missing entry.
     pub(crate) fn is_kept_by(&self, now: &Self) -> bool {
-        let (then, since) = (self.hard_state, now.hard_state);
+        let then = self.hard_state;
+        let since = now.hard_state;
         let is_later = since.term > then.term;
         let same_vote = since.term == then.term && (then.vote.is_none() || then.vote == since.vote);
         (is_later || same_vote) && then.commit <= since.commit && (self.last <= now.last)
@@ -262,7 +263,8 @@ impl Drive {
         self.hard_state = wal.durable_hard_state();
         self.wal = Some(wal);
         self.durable = 0;
-        (self.retire, self.retired_below) = ((LogIndex::default(), LogIndex::default()), LogIndex::default());
+        self.retire = (LogIndex::default(), LogIndex::default());
+        self.retired_below = LogIndex::default();
         let before = self.held;
         self.note_held();
         if !before.is_kept_by(&self.held) {
@@ -311,7 +313,8 @@ impl Drive {
 
     /// Starts writing all queued jobs.
     pub(crate) fn take(&mut self) -> Released {
-        let (mut gathered, mut early) = (Gathered::default(), Vec::new());
+        let mut gathered = Gathered::default();
+        let mut early = Vec::new();
         while !gathered.is_full()
             && let Some(mut request) = self.queue.pop_front_if(|request| gathered.takes(request))
         {
@@ -363,14 +366,16 @@ impl Drive {
 
     /// Ends all disk faults.
     pub(crate) fn heal(&mut self) {
-        (self.write_fault, self.is_write_fault_under_way) = (None, false);
+        self.write_fault = None;
+        self.is_write_fault_under_way = false;
         self.disk.clear_faults();
     }
 
     /// How the current write, or the small work of an idle writer, will fail.
     pub(crate) fn active_write_fault(&self) -> Option<WriteFault> {
         let nothing = Gathered::default();
-        let (wal, gathered) = (self.wal.as_ref()?, self.in_flight.as_ref().unwrap_or(&nothing));
+        let wal = self.wal.as_ref()?;
+        let gathered = self.in_flight.as_ref().unwrap_or(&nothing);
         self.write_fault.filter(|write_fault| self.is_write_fault_under_way || is_hit_by(*write_fault, gathered, wal))
     }
 

@@ -296,7 +296,8 @@ impl Faults {
 
     /// The time that the next sync takes.
     pub(crate) fn sync_time(&mut self) -> Duration {
-        let (slow, stalls) = (self.prng.chance(100), self.prng.chance(10));
+        let slow = self.prng.chance(100);
+        let stalls = self.prng.chance(10);
         let most = match (slow, stalls && self.is_on(Class::Stall)) {
             _ if self.has_ended => QUICK_SYNC,
             (_, true) => MOST_STALL,
@@ -322,7 +323,8 @@ impl Faults {
         let sudden: Vec<Class> =
             self.drawn.iter().copied().filter(|class| Class::SUDDEN.contains(class)).collect();
         let class = *self.prng.pick(&sudden)?;
-        let (host, other) = (*self.prng.pick(hosts)?, *self.prng.pick(hosts)?);
+        let host = *self.prng.pick(hosts)?;
+        let other = *self.prng.pick(hosts)?;
         let mut prng = self.prng.fork();
         let fault = fault(class, host, other, hosts, &mut prng);
         (!self.has_ended && self.is_on(class)).then_some(fault)
@@ -338,7 +340,8 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
             Fault::CrashInTurn { host, after, down }
         }
         Class::CrashInWrite => {
-            let (changes, is_large) = (prng.below(CHANGES_OF_A_WRITE), prng.chance(500));
+            let changes = prng.below(CHANGES_OF_A_WRITE);
+            let is_large = prng.chance(500);
             Fault::Doom { host, doom: WriteFault::Cut { changes, end, is_large }, down }
         }
         Class::DiskError => Fault::Doom { host, doom: WriteFault::Error { fault: disk_fault(prng), end }, down },
@@ -398,7 +401,8 @@ fn disk_fault(prng: &mut Prng) -> DiskFault {
 }
 
 fn skew(prng: &mut Prng) -> Skew {
-    let (least, most) = (Skew::NO_OFFSET - MOST_SKEW, Skew::NO_OFFSET + MOST_SKEW);
+    let least = Skew::NO_OFFSET - MOST_SKEW;
+    let most = Skew::NO_OFFSET + MOST_SKEW;
     Skew { drift: prng.below(2 * Skew::NO_DRIFT), offset: prng.between(least, most) }
 }
 

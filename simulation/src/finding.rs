@@ -15,7 +15,8 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
     std::panic::set_hook(Box::new(|_| {}));
     println!("{:<29} {:>6}  {:<13} what is wrong", "bug", "seed", "checker");
     let all = Vec::from_iter(Bug::all().filter(|bug| only.is_none_or(|only| only == *bug)));
-    let (waiting, found) = (Mutex::new(all.iter().copied()), AtomicUsize::new(0));
+    let waiting = Mutex::new(all.iter().copied());
+    let found = AtomicUsize::new(0);
     let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
     let look = || {
         while let Some(bug) = next() {

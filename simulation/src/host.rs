@@ -243,14 +243,15 @@ impl Host {
         prng: &mut Prng,
     ) -> Result<Vec<Output>, BootError> {
         let (mut restored, reader) = self.drive.boot(prng.fork())?;
-        let (commit, first) =
-            (restored.hard_state.commit, first_checked(self.drive.place(), restored.hard_state.commit));
+        let commit = restored.hard_state.commit;
+        let first = first_checked(self.drive.place(), restored.hard_state.commit);
         let repaired = repair(self.drive.place(), &reader, first, others);
         repaired.map_err(|error| BootError::Repair(format!("{error:#}")))?;
         let sizes = (self.drive.identity(), self.setup.spool_bytes, self.process_id.0 + 1);
         let spooled = self.spool.open(self.drive.place(), sizes, prng.fork())?;
         self.process_id = ProcessId(self.process_id.0 + 1);
-        (self.erases_since, self.first_checked) = (None, first);
+        self.erases_since = None;
+        self.first_checked = first;
         self.clock.restart(at);
         let config = CoreConfig {
             max_uncommitted_bytes: self.setup.max_uncommitted,
@@ -323,7 +324,8 @@ impl Host {
     /// The process ends.
     pub(crate) fn end(&mut self, end: End, prng: &mut Prng) {
         self.process = None;
-        (self.resumes_at, self.stalls_until) = (Duration::ZERO, Duration::ZERO);
+        self.resumes_at = Duration::ZERO;
+        self.stalls_until = Duration::ZERO;
         let is_fetching = self.chapter_worker.fetches_from().is_some();
         self.drive.begin_end(if is_fetching { CHANGES_OF_A_FETCH } else { CHANGES_OF_A_WRITE }, prng);
         // Log, spool and chapters may each have got further than the others.
@@ -347,7 +349,8 @@ impl Host {
 
     /// Ends all faults: planned crashes and pauses are cancelled, and the disk works.
     pub(crate) fn heal(&mut self) {
-        (self.resumes_at, self.stalls_until) = (Duration::ZERO, Duration::ZERO);
+        self.resumes_at = Duration::ZERO;
+        self.stalls_until = Duration::ZERO;
         self.drive.heal();
         if let Some(process) = &mut self.process {
             process.ending = None;
@@ -388,7 +391,8 @@ impl Host {
     /// Handles all inputs in one turn. Returns the outputs, and the number after which the process
     /// ends.
     pub(crate) fn iteration(&mut self, at: Duration) -> IterationOutput {
-        let (now, durable) = (self.clock.read(at), self.drive.durable());
+        let now = self.clock.read(at);
+        let durable = self.drive.durable();
         let mut outputs = Vec::new();
         let Some(process) = &mut self.process else { return (outputs, None) };
         process.iteration = IterationState::Idle;

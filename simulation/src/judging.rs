@@ -30,7 +30,8 @@ struct Tally {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let (seeds, tally) = (arguments.all_seeds(), Mutex::new(Tally::default()));
+    let seeds = arguments.all_seeds();
+    let tally = Mutex::new(Tally::default());
     let next = AtomicU64::new(seeds.start);
     let work = || {
         bugs::switch(arguments.bug); // A switch of this thread.
@@ -86,7 +87,8 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
         store(&stored, format!("{seed}.steps").as_ref(), arguments);
     }
     let mut tally = lock();
-    (tally.done, tally.steps) = (tally.done + 1, tally.steps + steps.len());
+    tally.done = tally.done + 1;
+    tally.steps = tally.steps + steps.len();
     tally.failed += u64::from(!verdict.findings.is_empty());
     for (exemption, checks) in verdict.exemptions {
         let (seeds, by_check) = tally.exemptions.entry(exemption).or_default();

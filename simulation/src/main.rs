@@ -163,8 +163,11 @@ struct Tally {
 }
 
 fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> ExitCode {
-    let (started, threads) = (Instant::now(), arguments.threads());
-    let (seeds, is_over, tally) = (Mutex::new(seeds), AtomicBool::new(false), Mutex::new(Tally::default()));
+    let started = Instant::now();
+    let threads = arguments.threads();
+    let seeds = Mutex::new(seeds);
+    let is_over = AtomicBool::new(false);
+    let tally = Mutex::new(Tally::default());
     let work = || {
         bugs::switch(arguments.bug); // A switch of this thread.
         while !is_over.load(Ordering::Relaxed) {
@@ -208,7 +211,8 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
 }
 
 fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
-    let (mut failed, mut sum) = (0, Work::default());
+    let mut failed = 0;
+    let mut sum = Work::default();
     match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix(1)?))) {
         Ok(kinds) => {
             for (kind, Work { done, undone, kills, exempted, .. }) in kinds {

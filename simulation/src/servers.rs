@@ -196,7 +196,8 @@ impl Site {
 
     /// From now on, until [`Self::calm`], the site has users and faults of its own.
     pub(crate) fn enable_faults(&mut self) {
-        (self.has_faults, self.checks.spares_unwatched) = (true, true);
+        self.has_faults = true;
+        self.checks.spares_unwatched = true;
         self.is_unattended = self.prng.chance(400);
         for engine in self.engines.values_mut() {
             engine.lacks_classifier = self.prng.chance(100) && !self.phones.has_agents;

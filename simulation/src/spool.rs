@@ -85,7 +85,9 @@ impl SpoolThread {
 
     /// Completes the current work.
     pub(crate) fn finish(&mut self) -> Finished {
-        let (mut told, mut durable, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+        let mut told = Vec::new();
+        let mut durable = Vec::new();
+        let mut refused = Vec::new();
         let (Some(keeper), Some(orders)) = (&mut self.keeper, self.in_flight.take()) else {
             return Finished { told, durable, refused, result: Ok(()) };
         };

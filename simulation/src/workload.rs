@@ -199,7 +199,8 @@ impl Workload {
     /// Several different addresses, usually few. Sometimes one of them cannot be blocked.
     fn batch(&mut self) -> Vec<BlockItem> {
         let most = if self.prng.chance(100) { MAX_BATCH as u64 } else { 6 };
-        let (count, first) = (1 + self.prng.below(most), self.prng.below(RANGE));
+        let count = 1 + self.prng.below(most);
+        let first = self.prng.below(RANGE);
         let in_range = |place: u64| IpAddr::from([203, 0, 113, u8::try_from(place).unwrap_or(u8::MAX)]);
         let mut sources: Vec<IpAddr> = (first..first + count).map(in_range).collect();
         let place = usize::try_from(self.prng.below(count)).unwrap_or(0);

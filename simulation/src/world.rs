@@ -257,7 +257,8 @@ impl World {
         let network = Network::new(prng.fork(), faults.link_quality);
         let founders = faults.founders();
         let workload = Workload::new(prng.fork(), planted, founders, faults.deltas);
-        let (max_uncommitted, max_tail) = (faults.max_uncommitted, faults.max_tail);
+        let max_uncommitted = faults.max_uncommitted;
+        let max_tail = faults.max_tail;
         let spool_bytes = faults.spool_bytes;
         let chapters = chapter_settings(&faults);
         let log_file_bytes = faults.log_file_bytes();
@@ -367,7 +368,8 @@ impl World {
     fn tick(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         host.tick();
-        let (next, process_id) = (host.clock.true_time(TICK), host.process_id());
+        let next = host.clock.true_time(TICK);
+        let process_id = host.process_id();
         self.schedule(next, Event::Tick(id, process_id));
         self.plan_iteration(id);
     }
@@ -413,7 +415,10 @@ impl World {
         let up = asked.and_then(|id| Some((id, self.hosts.get(&id).filter(|host| host.is_up())?.process_id())));
         let Some((id, process_id)) = up else { return self.ask_again(submission) };
         self.checks.asked(&submission);
-        let (number, command, by, body) = (submission.number, submission.id, submission.by.clone(), submission.body.clone());
+        let number = submission.number;
+        let command = submission.id;
+        let by = submission.by.clone();
+        let body = submission.body.clone();
         self.trace.line(self.now, format_args!("host {id}: asked {number:?} {command}"));
         let ticket = self.workload.ask(id, process_id, submission);
         self.offer(id, Input::Submit { ticket, id: command, by: by.into(), body });
@@ -434,7 +439,8 @@ impl World {
         self.schedule(gap, Event::Sense(id));
         let belongs = self.members.contains(&id);
         let Some(host) = self.hosts.get(&id).filter(|host| belongs && host.is_up()) else { return };
-        let (process_id, wall) = (host.process_id(), host.now(self.now).wall);
+        let process_id = host.process_id();
+        let wall = host.now(self.now).wall;
         let (number, observation) = self.workload.observe(id, wall);
         self.trace.line(self.now, format_args!("host {id}: saw {number:?}"));
         self.checks.observed(id, process_id, number);
@@ -525,7 +531,8 @@ impl World {
             Err(error) => return self.refuse(id, &error),
         };
         host.note_booted()?;
-        let (process_id, applied) = (host.process_id(), host.applied());
+        let process_id = host.process_id();
+        let applied = host.applied();
         self.trace.line(self.now, format_args!("host {id}: starts, applied {applied}"));
         self.site().into_iter().for_each(|site| site.boot(id));
         self.schedule(TICK, Event::Tick(id, process_id));

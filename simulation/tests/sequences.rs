@@ -115,7 +115,8 @@ fn newer_data_outlasts_a_takeover_from_a_healthy_host_and_an_old_disk() {
 
 #[test]
 fn every_command_is_drawn_or_excused() {
-    let (mut accepted, mut forecasts) = (BTreeSet::new(), 0);
+    let mut accepted = BTreeSet::new();
+    let mut forecasts = 0;
     for steps in every_step() {
         let verdict = judge(&steps);
         assert!(verdict.findings.is_empty(), "{:?}\n{}", verdict.findings, verdict.lines.join("\n"));

@@ -217,7 +217,8 @@ impl Fetcher {
 
     /// This fetcher for one server. One that was named at a host's shell may have any address.
     fn guard_for(&self, may_be_inside: bool) -> Self {
-        let (mut guard, all) = (self.clone(), [IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
+        let mut guard = self.clone();
+        let all = [IpNet::V4(Default::default()), IpNet::V6(Default::default())];
         guard.outside.allow.extend(all.into_iter().filter(|_| may_be_inside));
         guard
     }
@@ -454,7 +455,8 @@ impl Target {
 
     /// Where a server may lead from here: a place on the same host, and not out of TLS.
     fn led_to(&self, location: &str) -> Option<Self> {
-        let (scheme, authority) = (self.uri.scheme_str()?, self.uri.authority()?);
+        let scheme = self.uri.scheme_str()?;
+        let authority = self.uri.authority()?;
         let folder = || self.uri.path().rsplit_once('/').map_or("", |(folder, _)| folder);
         let next = match location {
             whole if whole.contains("://") => Self::parse(whole)?,

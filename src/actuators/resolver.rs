@@ -120,7 +120,8 @@ mod tests {
 
     #[test]
     fn an_answer_is_fresh_for_a_minute_and_kept_for_a_day() {
-        let (mut cache, start) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let start = Instant::now();
         assert_eq!(cache.get(NAME, start), Cached::Nothing);
         cache.put(NAME.to_owned(), addresses(), start);
         let after = |seconds| cache.get(NAME, start + Duration::from_secs(seconds));
@@ -133,7 +134,8 @@ mod tests {
 
     #[test]
     fn a_full_cache_drops_its_oldest_answer() {
-        let (mut cache, start) = (Cache::default(), Instant::now());
+        let mut cache = Cache::default();
+        let start = Instant::now();
         cache.put(NAME.to_owned(), addresses(), start);
         for number in 0..MAX_NAMES {
             cache.put(format!("{number}.example.net"), addresses(), start + FRESH);

@@ -132,7 +132,8 @@ fn watch(
         println!("Ctrl-C ends the demo.");
     }
     let mut outage = Outage::after(Duration::from_secs(arguments.outage_after));
-    let (mut last, mut bad_call) = (Vec::new(), None);
+    let mut last = Vec::new();
+    let mut bad_call = None;
     while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
         hosts.report_ended()?;
         let mut lines = vec![hosts.progress()];

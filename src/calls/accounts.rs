@@ -86,8 +86,10 @@ impl Accounts {
                 if matches!(status, 401 | 407) && (!own.has_credentials || signal.is_stale) {
                     own.challenges = own.challenges.saturating_add(1);
                 } else if own.refused != own.asked {
-                    (own.refused, own.refusal) = (own.asked.clone(), (status, own.has_credentials));
-                    (own.challenges, own.refusals) = (0, own.refusals.saturating_add(1));
+                    own.refused = own.asked.clone();
+                    own.refusal = (status, own.has_credentials);
+                    own.challenges = 0;
+                    own.refusals = own.refusals.saturating_add(1);
                 }
             }
         }
@@ -110,10 +112,11 @@ impl Accounts {
             refusals: 0,
             refusal: (0, false),
         });
-        (own.hop, own.is_unknown_source, own.has_credentials) =
-            (signal.hop, signal.is_unknown_source, signal.user_name.is_some());
-        (own.asked, own.unanswered) =
-            ((signal.call_id.clone(), signal.cseq), own.unanswered.saturating_add(1));
+        own.hop = signal.hop;
+        own.is_unknown_source = signal.is_unknown_source;
+        own.has_credentials = signal.user_name.is_some();
+        own.asked = (signal.call_id.clone(), signal.cseq);
+        own.unanswered = own.unanswered.saturating_add(1);
         own.user_agent.clone_from(&signal.user_agent);
     }
 

@@ -48,7 +48,8 @@ fn side(call: &Call, leg: &Leg) -> Blame {
 }
 
 fn finding(call: &Call, code: Code, leg: usize, (from, until): Span) -> CallFinding {
-    let (from_second, until_second) = (second(call.began, from), second(call.began, until));
+    let from_second = second(call.began, from);
+    let until_second = second(call.began, until);
     CallFinding { code, leg, from_second, until_second, ..CallFinding::default() }
 }
 
@@ -121,7 +122,8 @@ fn impairment(call: &Call) -> Option<Verdict> {
 }
 
 fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
-    let (left, reported) = (leg.leg_audio.leaving.worst, leg.leg_audio.leaving.worst_reported);
+    let left = leg.leg_audio.leaving.worst;
+    let reported = leg.leg_audio.leaving.worst_reported;
     let source = left.source.filter(|(_, arrived)| explains(*arrived, left.degradation));
     let (origin, (index, leg), worst) =
         match source.and_then(|(index, _)| Some((index, call.legs.get(index)?))) {
@@ -177,7 +179,8 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
 
 /// The side that has two thirds of the round trip.
 fn delayed(call: &Call) -> Option<Verdict> {
-    let (trip, of) = (call.round_trip_ms(), |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms());
+    let trip = call.round_trip_ms();
+    let of = |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms();
     let (index, leg) = call.answered().max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
     let found = CallFinding {
         code: Code::Delayed,
@@ -195,7 +198,8 @@ fn explains(arrived: Degradation, left: Degradation) -> bool {
 }
 
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
-    let (pressure, millis) = (call.pressure?, call.active.since(call.began).as_millis() as u64);
+    let pressure = call.pressure?;
+    let millis = call.active.since(call.began).as_millis() as u64;
     let time = |micros: u64, percent| Some(micros / 1_000).filter(|candidate| millis * percent < candidate * 100);
     let causes = [
         (ServerStrain::Throttling, time(pressure.throttled, THROTTLED_PERCENT)),

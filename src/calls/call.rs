@@ -217,7 +217,8 @@ impl Call {
     /// The record of a call that goes on at `now`; `None`: nothing more will be seen of it.
     pub(crate) fn record(&self, now: Option<Timestamp>) -> CallRecord {
         let Some(first) = self.legs.first() else { return CallRecord::default() };
-        let (until, ended_by) = (now.unwrap_or(self.active), self.ended_by(first));
+        let until = now.unwrap_or(self.active);
+        let ended_by = self.ended_by(first);
         let legs = Vec::from_iter(self.legs.iter().map(|leg| CallLeg {
             side_is_guess: !self.is_side_known(leg),
             ..leg.shown((self.began, until), self.round_trip_ms(), now.is_none())

@@ -92,7 +92,8 @@ impl CapturedCalls {
 
     fn read(&mut self, next: Timestamp) -> Vec<CallRecord> {
         let streams = self.counters.iter().map(|(id, counter)| (*id, counter.counts)).collect();
-        let (now, reports) = (self.now, std::mem::take(&mut self.reports));
+        let now = self.now;
+        let reports = std::mem::take(&mut self.reports);
         let audio = ServerAudio {
             now: micros(now),
             streams,

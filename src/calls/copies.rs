@@ -77,7 +77,8 @@ impl Store {
     /// its blocks, so that it names nothing that is missing.
     pub fn parts(&self, folder: &Folder, held: &Held, room: &mut usize) -> io::Result<Vec<Part>> {
         let Some(files) = self.folders.get(folder) else { return Ok(Vec::new()) };
-        let (theirs, mut parts) = (BTreeMap::from_iter(held.segments.iter().copied()), Vec::new());
+        let theirs = BTreeMap::from_iter(held.segments.iter().copied());
+        let mut parts = Vec::new();
         for (start, _) in files.spans(Kind::Summaries).take_while(|(_, end)| held.after < *end) {
             let own = files.segments.get(&(Kind::Summaries, start)).copied().unwrap_or_default().lengths;
             let each = files.paths(Kind::Summaries, start).into_iter().zip([true, false]).zip(own);
@@ -85,7 +86,8 @@ impl Store {
                 each.zip(theirs.get(&start).copied().unwrap_or_default()).rev()
             {
                 if offset < candidate && *room != 0 {
-                    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+                    let mut file = File::open(path)?;
+                    let mut bytes = Vec::new();
                     file.seek(SeekFrom::Start(offset))?;
                     file.take((candidate - offset).min(*room as u64)).read_to_end(&mut bytes)?;
                     *room -= bytes.len();

@@ -54,9 +54,11 @@ pub(crate) struct Counter {
 impl Counter {
     pub(crate) fn count(&mut self, header: &Header, now: u64) {
         self.count_sequence(header.sequence, now);
-        let (counts, kind) = (&mut self.counts, header.payload_type);
+        let counts = &mut self.counts;
+        let kind = header.payload_type;
         let is_noise = kind == COMFORT_NOISE || (kind == G729 && header.payload_bytes % 10 == 2);
-        (counts.last, counts.sequence) = (now, Some(self.sequence));
+        counts.last = now;
+        counts.sequence = Some(self.sequence);
         if self.stamp.is_some()
             && FIRST_DYNAMIC <= kind
             && kind != counts.payload_type
@@ -85,8 +87,10 @@ impl Counter {
     }
 
     fn count_sequence(&mut self, sequence: u16, now: u64) {
-        let (counts, mut ahead) = (&mut self.counts, u32::from(sequence.wrapping_sub(self.sequence)));
-        let (behind, is_first) = (u32::from(self.sequence.wrapping_sub(sequence)), counts.packets == 0);
+        let counts = &mut self.counts;
+        let mut ahead = u32::from(sequence.wrapping_sub(self.sequence));
+        let behind = u32::from(self.sequence.wrapping_sub(sequence));
+        let is_first = counts.packets == 0;
         counts.packets = counts.packets.saturating_add(1);
         if is_first {
             counts.first = now;
@@ -96,11 +100,13 @@ impl Counter {
         }
         let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * SHORTEST_MICROS;
         if is_first || MAX_DROPOUT <= ahead || (MAX_MISORDER < ahead && is_too_soon) {
-            (ahead, self.seen) = (1, 0);
+            ahead = 1;
+            self.seen = 0;
         }
         counts.expected = counts.expected.saturating_add(ahead);
         counts.bursts = counts.bursts.saturating_add((1 < ahead).into());
-        (self.sequence, self.seen) = (sequence, self.seen.unbounded_shl(ahead) | 1);
+        self.sequence = sequence;
+        self.seen = self.seen.unbounded_shl(ahead) | 1;
     }
 }
 

@@ -43,7 +43,8 @@ fn of_failure(
     leg: &CallLeg,
     call: &CallRecord,
 ) -> String {
-    let (who, status) = (if *by_peer { peer(leg) } else { SYSTEM.to_owned() }, status.unwrap_or(0));
+    let who = if *by_peer { peer(leg) } else { SYSTEM.to_owned() };
+    let status = status.unwrap_or(0);
     let has_callee = call.legs.iter().any(|leg| !leg.inbound && leg.outcome == Some(LegOutcome::Answered));
     let instead = match call.status {
         _ if has_callee => "; another one answered",
@@ -121,7 +122,8 @@ fn peer(leg: &CallLeg) -> String {
 
 fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
     let CallFinding { code, loss_percent, jitter_ms, cause, amount, .. } = found;
-    let (peer, numbers) = (peer(leg), format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter"));
+    let peer = peer(leg);
+    let numbers = format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter");
     let [from, until] =
         [found.from_second, found.until_second].map(|until_second| format!("{}:{:02}", until_second / 60, until_second % 60));
     let when = format!("from {from} to {until}");

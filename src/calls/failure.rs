@@ -16,7 +16,8 @@ const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
 
 /// `now` is `None` if nothing more will be seen of the call.
 pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp>) -> Option<CallFailure> {
-    let (first, legs) = (call.legs.first()?, || call.legs.iter().enumerate());
+    let first = call.legs.first()?;
+    let legs = || call.legs.iter().enumerate();
     // A system passes a fault on to the other legs, so the first one that shows it has the cause.
     let broken = legs().filter_map(|(index, leg)| Some((index, leg, leg.fault.clone()?)));
     let rank = |leg: &Leg, code: &Code, by_peer: bool| {
@@ -77,8 +78,8 @@ pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord 
         leg.outcome = Some(LegOutcome::Cut);
     }
     call.seconds += if call.status.is_some() { further } else { 0 };
-    (call.state, call.failure) =
-        (CallState::Dropped, Some(CallFailure { code: Code::Cut, ..CallFailure::default() }));
+    call.state = CallState::Dropped;
+    call.failure = Some(CallFailure { code: Code::Cut, ..CallFailure::default() });
     call.detail = explanations::of_call(&call);
     call
 }

@@ -8,7 +8,9 @@ use crate::{CapturedCalls, from_micros};
 /// Packets with the byte 0xfe between them. Each begins with a byte for its way and one for its
 /// delay. It panics if a figure is out of its range.
 pub fn packets(bytes: &[u8]) -> Vec<CallRecord> {
-    let (mut capture, mut calls, mut now) = (CapturedCalls::default(), Vec::new(), 1 << 50);
+    let mut capture = CapturedCalls::default();
+    let mut calls = Vec::new();
+    let mut now = 1 << 50;
     for (&[way, delay], packet) in bytes.split(|byte| *byte == 0xfe).filter_map(<[u8]>::split_first_chunk) {
         let end = |host: u8| ([10, 0, 0, host & 3], 4_000 + u16::from(way >> 4 & 3)).into();
         now += u64::from(delay).pow(4);

@@ -95,7 +95,9 @@ pub(crate) fn is_last(keys: &str) -> bool {
 pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
     let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else { return None };
     let mos = key.get(4..7)?.parse::<u16>().ok().filter(|mos| 0 < *mos).map(|mos| f64::from(mos) / 100.0);
-    let (failed, bad, measured) = ((failed == b'1').into(), (bad == b'1').into(), mos.is_some().into());
+    let failed = (failed == b'1').into();
+    let bad = (bad == b'1').into();
+    let measured = mos.is_some().into();
     let side = (side != b's').then_some(if side == b'p' { PeerSide::Phone } else { PeerSide::Carrier });
     Some((
         side,
@@ -147,8 +149,8 @@ impl<'a> Wanted<'a> {
 
     /// The id of the call with these keys, if it is wanted.
     pub(crate) fn id<'k>(&self, keys: &'k str) -> Option<&'k str> {
-        let (CallFilter { call, account, failed, bad, since_micros, before, .. }, (id, keys)) =
-            (self.filter, keys.split_once('\t')?);
+        let CallFilter { call, account, failed, bad, since_micros, before, .. } = self.filter;
+        let (id, keys) = keys.split_once('\t')?;
         let values = |letter: char| keys.split('\t').filter_map(move |key| key.strip_prefix(letter));
         // A phone that has not rung is found although another one has answered.
         let is_asked = |candidate: &str| {

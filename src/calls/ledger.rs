@@ -117,7 +117,8 @@ impl Ledger {
             }
             None => return None,
         };
-        let (call, peer) = (self.calls.get_mut(&number)?, signal.hop.peer);
+        let call = self.calls.get_mut(&number)?;
+        let peer = signal.hop.peer;
         let is_its = |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
         if (opens || call.legs.is_empty()) && !call.legs.iter().any(is_its) && call.legs.len() < MAX_LEGS {
             call.add(Leg::new(signal, &self.accounts), signal);

@@ -123,7 +123,8 @@ impl Leg {
     }
 
     pub(crate) fn follow(&mut self, signal: &Signal) {
-        let (at, is_peers) = (signal.hop.at, !signal.hop.is_sent);
+        let at = signal.hop.at;
+        let is_peers = !signal.hop.is_sent;
         if is_peers && !signal.user_agent.is_empty() {
             self.user_agent.clone_from(&signal.user_agent);
         }
@@ -145,24 +146,31 @@ impl Leg {
         match (signal.method.as_str(), signal.status) {
             ("INVITE", None) if self.answered.is_none() => {
                 if self.cseq < signal.cseq {
-                    (self.cseq, self.status, self.ended, self.has_response) =
-                        (signal.cseq, None, None, false);
+                    self.cseq = signal.cseq;
+                    self.status = None;
+                    self.ended = None;
+                    self.has_response = false;
                 }
                 if let Some(name) = signal.user_name.as_ref().filter(|_| is_peers && !self.is_phone) {
-                    (self.is_phone, self.account) = (true, name.clone());
+                    self.is_phone = true;
+                    self.account = name.clone();
                 }
             }
             ("INVITE", Some(status)) if is_opening => {
                 self.has_response = true;
                 if (200..300).contains(&status) {
-                    (self.status, self.answered, self.ended) = (Some(status), Some(at), None);
+                    self.status = Some(status);
+                    self.answered = Some(at);
+                    self.ended = None;
                     self.answer = (signal.cseq, is_peers, 1);
                 } else if 300 <= status {
-                    (self.status, self.ended) = (Some(status), self.ended.or(Some((at, is_peers))));
+                    self.status = Some(status);
+                    self.ended = self.ended.or(Some((at, is_peers)));
                 }
             }
             ("CANCEL" | "BYE", None) if self.answered.is_none() && self.ended.is_none() => {
-                (self.is_cancelled, self.ended) = (true, Some((at, is_peers)));
+                self.is_cancelled = true;
+                self.ended = Some((at, is_peers));
             }
             ("BYE", None) | ("INVITE" | "UPDATE", Some(481)) => {
                 self.ended = self.ended.or(Some((at, is_peers)))
@@ -173,7 +181,8 @@ impl Leg {
     }
 
     fn follow_dialog(&mut self, signal: &Signal) {
-        let (is_peers, is_open) = (!signal.hop.is_sent, self.answered.is_none());
+        let is_peers = !signal.hop.is_sent;
+        let is_open = self.answered.is_none();
         if let Some(dialog) = signal.dialog.as_deref().filter(|_| is_open) {
             let asserted =
                 if is_peers { std::mem::take(&mut self.dialog.asserted) } else { dialog.asserted.clone() };
@@ -188,7 +197,9 @@ impl Leg {
 
     /// Looks for what breaks a leg that is answered.
     fn watch(&mut self, signal: &Signal) {
-        let (at, is_peers, cseq) = (signal.hop.at, !signal.hop.is_sent, signal.cseq);
+        let at = signal.hop.at;
+        let is_peers = !signal.hop.is_sent;
+        let cseq = signal.cseq;
         match (signal.method.as_str(), signal.status) {
             ("INVITE" | "UPDATE", None) => self.pending = self.pending.or(Some((cseq, is_peers, at))),
             ("INVITE" | "UPDATE", Some(status)) => {
@@ -330,7 +341,8 @@ impl Leg {
 
     /// `span` is that of its call so far, and `round_trip_ms` that between the call's ends.
     pub(crate) fn shown(&self, (began, until): Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
-        let ([from, to, dialled], reports) = (self.numbers.clone(), &self.leg_audio.reports);
+        let [from, to, dialled] = self.numbers.clone();
+        let reports = &self.leg_audio.reports;
         let (streams, timeline) = self.leg_audio.shown(began, round_trip_ms);
         CallLeg {
             call_id: self.call_id.clone(),

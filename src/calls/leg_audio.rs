@@ -62,7 +62,8 @@ impl LegAudio {
             if is_inbound { (&mut self.arriving, id.source) } else { (&mut self.leaving, id.destination) };
         let mark = id.ssrc ^ u32::from(peer.port());
         stream.total = stream.total.plus(timeline.count(mark, peer, delta));
-        (timeline.grade, timeline.is_in_silence) = (Grade::of(&stream.codec), now.is_in_silence);
+        timeline.grade = Grade::of(&stream.codec);
+        timeline.is_in_silence = now.is_in_silence;
         self.sent = if is_inbound { self.sent } else { Some((id.ssrc, stream.clock_rate)) };
     }
 

@@ -109,7 +109,8 @@ impl Grade {
 
     /// What the harm takes from the rating.
     pub(crate) fn cost(self, degradation: Degradation) -> f64 {
-        let (Self(codec, robustness), percent) = (self, degradation.percent());
+        let Self(codec, robustness) = self;
+        let percent = degradation.percent();
         let burst_ratio = (degradation.burst * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
         (95.0 - codec) * percent / (percent / burst_ratio + robustness)
     }

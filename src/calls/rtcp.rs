@@ -67,7 +67,8 @@ impl Reports {
             return None;
         }
         self.last_received = head.at;
-        let (is_sender, has_block) = (kind(head) == SENDER_REPORT, head.words[0] >> 24 & 0x1f != 0);
+        let is_sender = kind(head) == SENDER_REPORT;
+        let has_block = head.words[0] >> 24 & 0x1f != 0;
         let mut report = Report {
             receives_audio: has_block.then_some(true),
             loss_and_jitter: None,

@@ -92,7 +92,8 @@ impl Search {
     /// Passes on the whole lines of an index that have `needle`, the oldest first.
     fn scan(&self, kind: Kind, start: u64, needle: &str, mut take: impl FnMut(Block, &str)) {
         let [path, _] = self.files.paths(kind, start);
-        let (index, finder) = (self.unless_damaged(fs::read(path)), memmem::Finder::new(needle));
+        let index = self.unless_damaged(fs::read(path));
+        let finder = memmem::Finder::new(needle);
         let mut rest = &index[..];
         while let Some((before, after)) = finder.find(rest).map(|found| rest.split_at(found))
             && let Some(end) = memchr(b'\n', after).map(|end| before.len() + end)
@@ -120,7 +121,8 @@ impl Search {
         let began = filter.call.as_deref().and_then(index::time_of).unwrap_or(0);
         let since_micros = filter.since_micros.max(self.horizon(Kind::Summaries)).max(began);
         let filter = CallFilter { since_micros, ..filter.clone() };
-        let (wanted, mut found) = (Wanted::new(&filter), BTreeMap::<String, Block>::new());
+        let wanted = Wanted::new(&filter);
+        let mut found = BTreeMap::<String, Block>::new();
         for (start, end) in self.spans(Kind::Summaries, since_micros) {
             let oldest = found.keys().next().and_then(|id| index::time_of(id));
             if filter.limit <= found.len() && oldest.is_none_or(|oldest| end < oldest) {
@@ -166,10 +168,8 @@ impl Search {
 
     /// The messages of a call after this time, and whether earlier ones were left out.
     pub fn messages_of_call(&self, call: &CallRecord, after: u64) -> (Vec<TracedMessage>, bool) {
-        let (began, ids) = (
-            index::time_of(&call.id).unwrap_or(0),
-            BTreeSet::from_iter(call.legs.iter().map(|leg| &leg.call_id)),
-        );
+        let began = index::time_of(&call.id).unwrap_or(0);
+        let ids = BTreeSet::from_iter(call.legs.iter().map(|leg| &leg.call_id));
         let keys = Vec::from_iter(ids.iter().map(|id| index::dialog_key(id)));
         let span = (
             after.max(began.saturating_sub(1)),
@@ -193,7 +193,8 @@ impl Search {
         (after, until): (u64, u64),
         is_wanted: impl Fn(&TracedMessage) -> bool,
     ) -> (Vec<TracedMessage>, bool) {
-        let (after, mut all) = (after.max(self.horizon(Kind::OfCalls)), Vec::new());
+        let after = after.max(self.horizon(Kind::OfCalls));
+        let mut all = Vec::new();
         for &kind in kinds {
             let blocks =
                 self.spans(kind, after).filter(|(start, _)| *start <= until).flat_map(|(start, _)| {
@@ -215,7 +216,8 @@ impl Search {
             );
         }
         all.sort_by_key(|message| std::cmp::Reverse(message.micros));
-        let (found, mut bytes) = (all.len(), 0);
+        let found = all.len();
+        let mut bytes = 0;
         all.truncate(MAX_MESSAGES);
         all.retain(|message| {
             bytes += message.text.len();

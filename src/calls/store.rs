@@ -252,7 +252,8 @@ impl Store {
         } else {
             0
         };
-        (files.losses.skipped, files.losses.skipped_at) = (before.saturating_add(count), micros(now));
+        files.losses.skipped = before.saturating_add(count);
+        files.losses.skipped_at = micros(now);
         files.save_losses()
     }
 

@@ -94,7 +94,8 @@ impl Stream {
 
     /// `worst_mos` is that of its direction.
     pub(crate) fn shown(&self, worst_mos: f64, round_trip_ms: f64) -> AudioStream {
-        let (total, count) = (self.total, |count: u64| u32::try_from(count).unwrap_or(u32::MAX));
+        let total = self.total;
+        let count = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
         let mos = Grade::of(&self.codec).mos(total.degradation(), round_trip_ms);
         AudioStream {
             inbound: self.is_inbound,

@@ -45,7 +45,8 @@ struct Wire(Vec<(u64, SocketAddr, SocketAddr, Vec<u8>)>);
 impl Wire {
     /// A leg of 20 s. `fates` are those of the audio from the peer, and to it.
     fn leg(&mut self, peer: u8, way: &str, deliveries: [PacketDelivery; 2]) -> &mut Self {
-        let (port, start) = (4_000 + 2 * u16::from(peer), u64::from(peer));
+        let port = 4_000 + 2 * u16::from(peer);
+        let start = u64::from(peer);
         let (caller, callee) = if peer == CARRIER { (SYSTEM, peer) } else { (peer, SYSTEM) };
         let sdp =
             |host| format!("{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={way}");
@@ -92,7 +93,8 @@ impl Wire {
     }
 
     fn calls(&mut self) -> Vec<CallRecord> {
-        let (mut capture, mut calls) = (CapturedCalls::default(), Vec::new());
+        let mut capture = CapturedCalls::default();
+        let mut calls = Vec::new();
         self.0.sort_by_key(|packet| packet.0);
         for (millis, peer, system, bytes) in self.0.drain(..) {
             calls.extend(capture.take((
@@ -206,8 +208,8 @@ fn a_leg_without_a_response_is_found_behind_an_answer() {
 fn a_call_that_rings_takes_no_leg_of_another_caller() {
     let mut ledger = Ledger::default();
     for (peer, is_sent, caller) in [(CARRIER, false, "101"), (PHONE, true, "101"), (9, true, "0405550123")] {
-        let (system, text) =
-            (end(SYSTEM, 5060), String::from_utf8(message("INVITE", "1 INVITE", peer, "")).unwrap());
+        let system = end(SYSTEM, 5060);
+        let text = String::from_utf8(message("INVITE", "1 INVITE", peer, "")).unwrap();
         let hop =
             Hop { at: at(peer.into()), system, peer: end(peer, 5060), is_sent, transport: Transport::Udp };
         ledger.take(Signal::read(text.replace("101", caller).as_bytes(), hop).unwrap());
@@ -246,7 +248,8 @@ fn the_uplink_is_blamed_only_if_most_peers_arrive_bad() {
 #[test]
 fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
     let mut wire = Wire::default();
-    let (own, far) = (end(SYSTEM, 4_005), end(PHONE, 4_005));
+    let own = end(SYSTEM, 4_005);
+    let far = end(PHONE, 4_005);
     wire.0.push((5_000, own, far, [0x80c8_0006_u32, 0x102, 7, 0, 0, 0, 0].map(u32::to_be_bytes).concat()));
     wire.0.push((
         7_080,
@@ -318,7 +321,8 @@ fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
             (200, PHONE, false, "180", passed_on_as),
             (201, CARRIER, true, "180", CARRIER),
         ] {
-            let (system, peer) = (end(SYSTEM, 5060), end(peer, 5060));
+            let system = end(SYSTEM, 5060);
+            let peer = end(peer, 5060);
             let hop = Hop { at: at(millis), system, peer, is_sent, transport: Transport::Udp };
             ledger.take(Signal::read(&message(start, "1 INVITE", id, ""), hop).unwrap());
         }

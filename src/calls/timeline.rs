@@ -115,7 +115,8 @@ impl Timeline {
     /// Notes that the audio may change its source.
     pub(crate) const fn unsettle(&mut self) {
         if self.packets != 0 {
-            (self.unsettled, self.has_jumped) = (SETTLING_READINGS, true);
+            self.unsettled = SETTLING_READINGS;
+            self.has_jumped = true;
         }
     }
 
@@ -159,7 +160,8 @@ impl Timeline {
 
     /// `is_inbound`: a peer may stop and go on with its next sequence number, as in a mute.
     pub(crate) fn end_reading(&mut self, context: ReadingContext, is_inbound: bool) {
-        let (current, span) = (std::mem::take(&mut self.current), context.span);
+        let current = std::mem::take(&mut self.current);
+        let span = context.span;
         self.has_flowed = current.tally.packets != 0;
         self.has_speech = SPEECH_PACKETS <= current.tally.packets && !self.is_in_silence;
         if span.1 <= span.0 {
@@ -175,13 +177,15 @@ impl Timeline {
     }
 
     fn flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
-        let (tally, (from, until)) = (current.tally, context.span);
+        let tally = current.tally;
+        let (from, until) = context.span;
         let (streams, last_flow) = std::mem::replace(&mut self.flowed, (current.streams, until));
         if streams != current.streams {
             self.unsettle();
         }
         let is_rated = self.unsettled == 0;
-        (self.packets, self.unsettled) = (self.packets + tally.packets, self.unsettled.saturating_sub(1));
+        self.packets = self.packets + tally.packets;
+        self.unsettled = self.unsettled.saturating_sub(1);
         // The sequence numbers tell whether the gap was a pause or a loss.
         if current.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
             self.excuse_silence();
@@ -194,7 +198,8 @@ impl Timeline {
         let gap = PACKET * u32::try_from(tally.lost()).unwrap_or(u32::MAX);
         let from = if current.has_returned { from.before(gap).max(last_flow.min(from)) } else { from };
         remember(&mut self.recent, ((from, until), tally));
-        let (degradation, is_impaired) = (self.degradation(), |tally: &Tally| IMPAIRED_PERCENT <= tally.degradation().percent());
+        let degradation = self.degradation();
+        let is_impaired = |tally: &Tally| IMPAIRED_PERCENT <= tally.degradation().percent();
         let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
         let span = (first.map_or(from, |(span, _)| span.0), until);
         if self.grade.cost(self.worst.degradation) < self.grade.cost(degradation) {
@@ -248,7 +253,8 @@ impl Timeline {
 
     /// Gives the last part of the timeline another state, as far back as audio was to be heard.
     fn mark(&mut self, (from, until): Span, state: State) {
-        let (mut begins, is_open) = (until, |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet));
+        let mut begins = until;
+        let is_open = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
         while let Some(last) = self.stretches.pop_if(|last| from < last.span.1 && is_open(last)) {
             begins = last.span.0.max(from);
             self.stretches

@@ -38,7 +38,8 @@ impl Streak {
         (self.good_in_a_row, self.last_bad) =
             if is_bad { (0, now) } else { (self.good_in_a_row.saturating_add(1), self.last_bad) };
         if CALLS <= self.good_in_a_row {
-            (self.bad, self.outcome) = (0, Outcome::Works);
+            self.bad = 0;
+            self.outcome = Outcome::Works;
         } else if CALLS <= self.bad.count_ones() {
             self.outcome = Outcome::Fails(CALLS);
         }

@@ -211,7 +211,8 @@ pub fn address(text: &str) -> Result<IpAddr, String> {
 
 /// Reads a length of time: `90s`, `15m`, `1h30m`, or in words, as in `2 days`.
 pub fn seconds(text: &str) -> Result<u64, String> {
-    let (mut rest, mut sum) = (text.trim(), 0_u64);
+    let mut rest = text.trim();
+    let mut sum = 0_u64;
     loop {
         let (digits, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
         let after = after.trim_start();

@@ -110,8 +110,8 @@ fn row(row: &AffectedServer) -> Option<String> {
         .point_age_seconds
         .map(|age| format!(", recovery point {} old", format_seconds(age)))
         .unwrap_or_default();
-    let (name, outcome) =
-        (format!("{} ({})", row.server.name, row.customer), spaced(row.fate.as_ref()?.as_str()));
+    let name = format!("{} ({})", row.server.name, row.customer);
+    let outcome = spaced(row.fate.as_ref()?.as_str());
     Some(format!("\n    {}", plain(&format!("{name:<32} {outcome}{to}{hold}{age}"))))
 }
 

@@ -119,8 +119,10 @@ fn row(attack: &Attack) -> [String; 8] {
         (Some(name), None) => format!("{source} ({name})"),
         (None, _) => source.clone(),
     };
-    let (country, customer) = (or_dash(attack.country.as_ref()), or_dash(attack.victim_customer.as_ref()));
-    let (kind, rule) = (attack.attack.clone(), attack.rule.clone());
+    let country = or_dash(attack.country.as_ref());
+    let customer = or_dash(attack.victim_customer.as_ref());
+    let kind = attack.attack.clone();
+    let rule = attack.rule.clone();
     [or_never(Some(&attack.at)), source, country, kind, rule, target, customer, agent]
 }
 

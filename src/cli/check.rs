@@ -145,7 +145,8 @@ fn syslog_files(syslog: &config::SyslogConfig) -> anyhow::Result<String> {
 }
 
 fn addresses(config: &Config) -> anyhow::Result<String> {
-    let (peers, console) = (config.cluster.listen, config.console.listen);
+    let peers = config.cluster.listen;
+    let console = config.console.listen;
     for (key, address) in [("cluster.listen", peers), ("console.listen", console)] {
         ensure!(has_address(address), "{}", missing(key, address));
     }
@@ -197,11 +198,13 @@ fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
     let listed = present.iter().filter(|device| watched.contains(&device.name));
     let (needless, pairs): (Vec<&str>, Vec<String>) = listed
         .filter_map(|device| {
-            let (name, other) = (device.name.as_str(), device.covered_by(watched)?);
+            let name = device.name.as_str();
+            let other = device.covered_by(watched)?;
             Some((name, format!("{other} already shows the packets of {name}")))
         })
         .unzip();
-    let (pairs, names) = (pairs.join(", "), needless.join(", "));
+    let pairs = pairs.join(", ");
+    let names = needless.join(", ");
     (!needless.is_empty()).then(|| {
         format!("{pairs}; reading them twice wastes processor time, so remove {names} from sensor.devices")
     })

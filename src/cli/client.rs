@@ -146,7 +146,9 @@ impl Client {
 
     /// The text of a request for such a connection.
     pub fn text(&self, method: &str, path: &str, body: &str) -> String {
-        let (address, token, length) = (&self.endpoint.authority, &self.token, body.len());
+        let address = &self.endpoint.authority;
+        let token = &self.token;
+        let length = body.len();
         format!(
             "{method} /api/v1{path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\
              content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"

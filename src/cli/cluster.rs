@@ -197,7 +197,8 @@ fn print_cluster(cluster: &Cluster) {
 pub fn server_notes(cluster: &Cluster) -> Vec<String> {
     let parsed = |Time(at): &Time| Timestamp::parse(at);
     let of_host = |host: &cluster::Host| {
-        let (name, until) = (&host.name, host.long_lease_until.as_ref());
+        let name = &host.name;
+        let until = host.long_lease_until.as_ref();
         let drained =
             format!("drained, so it takes no new servers; `palisade host undrain {name}` ends that");
         let stopped = match parsed(&cluster.now) < until.and_then(parsed) {

@@ -127,7 +127,8 @@ fn row(feed: &Feed) -> [String; 4] {
         None => "not fetched yet".to_owned(),
         Some(FeedFile { entries, left_out, at, until, holds }) => {
             let verb = if *holds { "valid until" } else { "expired at" };
-            let (at, until) = (or_never(Some(at)), or_never(Some(until)));
+            let at = or_never(Some(at));
+            let until = or_never(Some(until));
             format!("{entries} entries ({left_out} left out) of {at}, {verb} {until}")
         }
     };
@@ -138,7 +139,8 @@ fn row(feed: &Feed) -> [String; 4] {
 fn failure(feed: &Feed) -> Option<String> {
     let FeedFailure { since, reason } = feed.failure.as_ref()?;
     let next = feed.next_fetch.as_ref().map(|next| format!("; next attempt at {}", or_never(Some(next))));
-    let (since, next) = (or_never(Some(since)), next.unwrap_or_default());
+    let since = or_never(Some(since));
+    let next = next.unwrap_or_default();
     Some(print::plain(&format!("{}: since {since}: {reason}{next}", feed.name)))
 }
 
@@ -151,7 +153,8 @@ mod tests {
 
     #[test]
     fn a_feed_has_its_last_file_and_its_last_error() {
-        let (at, shown) = (Time("2026-01-02T03:04:05.678901Z".into()), "2026-01-02 03:04:05 UTC");
+        let at = Time("2026-01-02T03:04:05.678901Z".into());
+        let shown = "2026-01-02 03:04:05 UTC";
         let feed = Feed {
             name: "neighbours".into(),
             file: Some(FeedFile { entries: 7, left_out: 1, at: at.clone(), until: at.clone(), holds: false }),

@@ -97,7 +97,8 @@ fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
         None => requests::send_empty(host, "POST", &format!("/geo/fetch{confirm}")),
         Some(path) => {
             let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
-            let (client, path) = (host.client()?, format!("/geo/database{confirm}"));
+            let client = host.client()?;
+            let path = format!("/geo/database{confirm}");
             requests::read_change(block_on(client.send_file(&path, "application/octet-stream", bytes))?)
         }
     };

@@ -65,7 +65,8 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
     };
     let mut path = format!("/log?{filter}&only_matching=true&sort=index&per=200");
     path.extend(period.until.map(|until| format!("&until={}", exact(until))));
-    let (mut since, mut is_empty) = (period.since.map_or_else(|| "1".to_owned(), exact), true);
+    let mut since = period.since.map_or_else(|| "1".to_owned(), exact);
+    let mut is_empty = true;
     let mut causes = BTreeMap::new();
     loop {
         let page: Page = requests::get(host, &format!("{path}&since={since}"))?;

@@ -74,7 +74,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure> {
-    let (key, force) = (key.clone(), *force);
+    let key = key.clone();
+    let force = *force;
     let (method, path, body) = match file {
         Some(path) => ("PUT", "/license", requests::request(&PutLicense { file: read(path)?, key, force })?),
         None => ("POST", "/license/fetch", requests::request(&FetchLicense { key, force })?),
@@ -92,7 +93,8 @@ pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure>
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    let (mut bytes, most) = (Vec::new(), MAX_FILE_BYTES as u64 + 1);
+    let mut bytes = Vec::new();
+    let most = MAX_FILE_BYTES as u64 + 1;
     let (name, read) = match path == Path::new("-") {
         true => ("standard input".to_owned(), io::stdin().take(most).read_to_end(&mut bytes)),
         false => {

@@ -219,7 +219,8 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     let Import { file, dry_run, confirm, set, format: _, host } = arguments;
     let set = set.as_ref().map(|set| format!("&set={}", crate::client::escaped(set))).unwrap_or_default();
     let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}", list.name());
-    let (bytes, client) = (read(file)?, host.client()?);
+    let bytes = read(file)?;
+    let client = host.client()?;
     let answer: Imported = requests::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
     let has_entries = 0 < answer.new + answer.changed + answer.unchanged;
     if answer.form.is_none() && !has_entries {

@@ -72,7 +72,8 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
         let with = ended.clone().filter(|(_, last)| last.outcome == outcome);
         with.map(|(item, _)| label(item)).collect::<Vec<_>>()
     };
-    let (failed, differed) = (with(RebuildOutcome::Failed), with(RebuildOutcome::Differed));
+    let failed = with(RebuildOutcome::Failed);
+    let differed = with(RebuildOutcome::Differed);
     if !failed.is_empty() {
         let detail = ended.map(|(_, last)| last.detail.as_str()).max().unwrap_or_default();
         return Err(Failure::Failed(anyhow!("could not rebuild {}: {detail}", failed.join(", "))));

@@ -181,7 +181,8 @@ fn confirm(host: &Host) -> Result<(), Failure> {
 }
 
 fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> {
-    let (rule, mode) = (rule.name(), mode.name());
+    let rule = rule.name();
+    let mode = mode.name();
     change(host, |patch| patch.rules = [(rule.into(), mode.into())].into(), &format!("{rule}: {mode}"))
 }
 

@@ -153,7 +153,8 @@ fn witness(arguments: &Arguments, installation: &Installation, outcome: &mut Out
         Identity::ask(arguments, Prompter::of(&arguments.given), || Ok(None))?.write(&staging)?;
         adopt(installation, &staging, outcome)?;
     }
-    let (config, host) = (load(installation, outcome)?, Host::local(installation.configuration()));
+    let config = load(installation, outcome)?;
+    let host = Host::local(installation.configuration());
     start(&config, &host, outcome)?;
     if !is_new && !is_witness(&host)? {
         let advice = "to make it one, remove it from its cluster and purge the package";
@@ -173,7 +174,8 @@ fn whole_host(
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    let (given, prompter) = (&arguments.given, Prompter::of(&arguments.given));
+    let given = &arguments.given;
+    let prompter = Prompter::of(&arguments.given);
     let _alone = machine::lock()?;
     bridge::undo_unconfirmed(outcome)?;
     let mut bridge = None;

@@ -109,7 +109,8 @@ fn for_text<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, F
 
 impl StatusResponses {
     fn ask(host: &Host) -> Result<Self, Failure> {
-        let (cluster, client) = (requests::get(host, "/cluster")?, &host.client()?);
+        let cluster = requests::get(host, "/cluster")?;
+        let client = &host.client()?;
         Ok(Self {
             cluster,
             summary: get(client, "/summary")?,
@@ -160,7 +161,8 @@ impl StatusResponses {
     }
 
     fn lines(&self) -> Vec<String> {
-        let (hour, day) = (self.summary.attacks.last_hour, self.summary.attacks.last_24_hours);
+        let hour = self.summary.attacks.last_hour;
+        let day = self.summary.attacks.last_24_hours;
         let BlockedNow { dynamic, soft, denied, .. } = self.summary.blocked_now;
         let mut lines = vec![self.headline(), String::new()];
         lines.extend(HOSTS.lines(self.hosts()));
@@ -207,7 +209,8 @@ impl StatusResponses {
     /// A silent host may drop or not, so it counts for neither.
     fn headline(&self) -> String {
         let protecting = || self.hosts().iter().filter(|host| !host.witness);
-        let (all, dropping) = (protecting().count(), self.dropping());
+        let all = protecting().count();
+        let dropping = self.dropping();
         let silent = protecting().filter(|host| !is_heard(host)).count();
         let hosts = counted(all as u64, "host", "hosts");
         let bypassed = protecting().filter(|host| self.is_bypassed(host)).count();
@@ -273,7 +276,8 @@ impl StatusResponses {
         let Some((least, host)) = shares.min() else {
             return if pools.count() == 0 { "no storage for servers" } else { "unknown" }.to_owned();
         };
-        let (free, total) = (sizes.iter().map(|size| size.0).sum(), sizes.iter().map(|size| size.1).sum());
+        let free = sizes.iter().map(|size| size.0).sum();
+        let total = sizes.iter().map(|size| size.1).sum();
         format!(
             "{} free of {}; least on {}: {least} %",
             format_bytes(free),

@@ -54,9 +54,12 @@ pub fn each_item<T: DeserializeOwned>(
 ) -> Result<u64, Failure> {
     let mut left = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     // Later pages show the list as of the first one, so that no row is shown twice.
-    let (per, mut page, mut as_of) = (left.min(PER_PAGE), 1_usize, String::new());
+    let per = left.min(PER_PAGE);
+    let mut page = 1_usize;
+    let mut as_of = String::new();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let (runtime, mut pages) = (runtime.map_err(anyhow::Error::from)?, Pages::new(host.client()?));
+    let runtime = runtime.map_err(anyhow::Error::from)?;
+    let mut pages = Pages::new(host.client()?);
     loop {
         let answer = runtime.block_on(pages.get(&format!("{path}page={page}&per={per}{as_of}")))?;
         // One warning that the host is behind is enough.
@@ -66,7 +69,8 @@ pub fn each_item<T: DeserializeOwned>(
         if left == 0 || list.total <= page.saturating_mul(per) {
             return Ok(list.total as u64);
         }
-        (page, as_of) = (page + 1, format!("&as_of={}", list.as_of));
+        page = page + 1;
+        as_of = format!("&as_of={}", list.as_of);
     }
 }
 

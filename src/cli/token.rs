@@ -195,6 +195,7 @@ fn row(token: &ApiToken) -> [String; 7] {
     }
     let mut used = or_never(token.last_used.as_ref().map(|used| &used.at));
     used.extend(token.last_used.as_ref().map(|used| format!(" from {}", used.address)));
-    let (created, expires) = (or_never(Some(&token.created_at)), or_never(token.expires_at.as_ref()));
+    let created = or_never(Some(&token.created_at));
+    let expires = or_never(token.expires_at.as_ref());
     [token.id.clone(), token.name.clone(), token.user.clone(), rights, created, expires, used]
 }

@@ -63,7 +63,8 @@ impl By {
 const SOURCES: Table<AttackSource, 5> = Table {
     headings: ["ATTACKS", "SOURCE", "COUNTRY", "LAST", "TYPES"],
     row: |row| {
-        let (country, last) = (or_dash(row.country.as_ref()), or_never(Some(&row.last_at)));
+        let country = or_dash(row.country.as_ref());
+        let last = or_never(Some(&row.last_at));
         [attacks(row.attacks), row.source.clone(), country, last, joined(&row.types, "")]
     },
     empty: "",

@@ -117,7 +117,8 @@ struct BacktestResult {
 }
 
 fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &PolicyOverrides) -> Result<BacktestResult, Failure> {
-    let (commit, mut judged) = (log.hard_state().commit, None::<BacktestResult>);
+    let commit = log.hard_state().commit;
+    let mut judged = None::<BacktestResult>;
     let saved = node::state::newest(log.history(), &[], |saved| {
         saved.last <= commit && since.is_some_and(|since| !since.is_reached(saved.last, saved.at))
     });

@@ -96,7 +96,8 @@ impl SkippedPackets {
     fn count(&mut self, frame: &Frame<'_>) {
         self.cut += u64::from(frame.bytes.len() < frame.original_length as usize);
         if let LinkType::Other(link) = frame.link {
-            (self.of_unknown_link, self.link) = (self.of_unknown_link + 1, link);
+            self.of_unknown_link = self.of_unknown_link + 1;
+            self.link = link;
         }
     }
 
@@ -123,7 +124,8 @@ fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result
     let started = Instant::now();
     let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
     let mut file = Recording::open(path).map_err(unreadable)?;
-    let (mut skipped_packets, mut damage) = (SkippedPackets::default(), None);
+    let mut skipped_packets = SkippedPackets::default();
+    let mut damage = None;
     let mut engine = Engine::new(policy, SECRET);
     let mut findings = Vec::new();
     let mut attacks: u64 = 0;
@@ -201,11 +203,13 @@ fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Resu
         })?;
         Ok((sanctioned, played))
     };
-    let ((before, played), (after, _)) = (of(first)?, of(second)?);
+    let (before, played) = of(first)?;
+    let (after, _) = of(second)?;
     let sources: BTreeSet<&IpAddr> = before.keys().chain(after.keys()).collect();
     let mut differences = 0;
     for source in sources {
-        let (old, new) = (before.get(source), after.get(source));
+        let old = before.get(source);
+        let new = after.get(source);
         if old.map(|(sanction, _)| sanction) != new.map(|(sanction, _)| sanction) {
             differences += 1;
             print_difference(*source, old, new, format);

@@ -76,7 +76,8 @@ pub(super) fn propose(CompleteArguments { words }: &CompleteArguments, program: 
 
 /// Bash makes words of their own of `=` and `:`. This drops the first, and rejoins the second.
 fn rejoined(typed: &[OsString]) -> Vec<OsString> {
-    let (mut words, mut is_open) = (Vec::<OsString>::new(), false);
+    let mut words = Vec::<OsString>::new();
+    let mut is_open = false;
     for (place, word) in typed.iter().enumerate() {
         let follows_option = words.last().is_some_and(|last| last.as_encoded_bytes().starts_with(b"--"));
         let is_joint = word == ":" || word == "=" && !follows_option;
@@ -94,7 +95,8 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
     let line = Line::read(program, before);
     let wants_verb = line.rest.is_empty() && line.takes_verb();
     let Line { command, names, rest, .. } = line;
-    let (mut open_option, mut filled) = (None, 0);
+    let mut open_option = None;
+    let mut filled = 0;
     for word in rest.iter().map(|word| word.to_string_lossy()) {
         match word.strip_prefix("--") {
             Some("") => return Candidates::Words(Vec::new()),

@@ -40,11 +40,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, Some(arguments.from), "--from")?;
     check_reached(&log, arguments.until, "--until")?;
-    let (before, after) = (replay(&log, Some(arguments.from))?, replay(&log, arguments.until)?);
+    let before = replay(&log, Some(arguments.from))?;
+    let after = replay(&log, arguments.until)?;
     if after.index < before.index {
         return Err(Failure::Usage("--until is before --from; swap them".to_owned()));
     }
-    let (then, now) = ((&before.folded.views, before.now), (&after.folded.views, after.now));
+    let then = (&before.folded.views, before.now);
+    let now = (&after.folded.views, after.now);
     let changes = api::offline::changes(then, now).context("compare the two times")?;
     match arguments.format {
         Format::Json => {

@@ -175,7 +175,8 @@ fn verify(arguments: &LogArguments) -> Result<(), Failure> {
         LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;
     let saved =
         node::state::verify(log.history(), log.hard_state().commit).context("check the saved states")?;
-    let (saved_states, folded_states) = (saved.states, saved.folded);
+    let saved_states = saved.states;
+    let folded_states = saved.folded;
     let problems = Vec::from_iter(report.problems.iter().map(ToString::to_string).chain(saved.problems));
     let sound = problems.is_empty();
     match arguments.format {
@@ -299,8 +300,8 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
     let data = &arguments.which.files.data()?;
     let view =
         LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
-    let (filter, views) =
-        (EntryFilter { of: arguments.of.clone(), ..EntryFilter::default() }, ReadModels::default());
+    let filter = EntryFilter { of: arguments.of.clone(), ..EntryFilter::default() };
+    let views = ReadModels::default();
     for entry in view.entries(LogIndex::new(arguments.from.max(1))) {
         let entry = entry.context("read an entry")?;
         let mut envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;

@@ -29,7 +29,8 @@ fn write_pages(command: &Command, out: &Path) -> io::Result<()> {
     for below in command.get_subcommands().filter(|below| !below.is_hide_set()) {
         write_pages(below, out)?;
     }
-    let (page, mut roff) = (clap_mangen::Man::new(command.clone()), Vec::new());
+    let page = clap_mangen::Man::new(command.clone());
+    let mut roff = Vec::new();
     page.render(&mut roff)?;
     // The generator calls the end of a help text EXTRA, and would justify its lines.
     let mut roff = String::from_utf8_lossy(&roff).into_owned();

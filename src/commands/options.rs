@@ -112,7 +112,8 @@ impl<'a> Line<'a> {
             let text = word.to_string_lossy();
             if let Some(below) = line.command.find_subcommand(word) {
                 line.names.push(below.get_name());
-                (line.command, line.rest) = (below, after);
+                line.command = below;
+                line.rest = after;
             } else if text == YES || text.split_once('=').is_some_and(|(name, _)| MOVABLE.contains(&name)) {
                 line.options.push(word.clone());
                 line.rest = after;
@@ -126,7 +127,8 @@ impl<'a> Line<'a> {
         if let Some((word, after)) = line.rest.split_first()
             && vocabulary::is_implied(&line.names.join(" "), &word.to_string_lossy())
         {
-            (line.rest, line.has_implied_verb) = (after, true);
+            line.rest = after;
+            line.has_implied_verb = true;
         }
         line
     }
@@ -140,7 +142,8 @@ impl<'a> Line<'a> {
 
     /// The error for a usual verb that this noun lacks.
     pub(super) fn wrong_verb(&self) -> Option<String> {
-        let (noun, word) = (self.names.join(" "), self.rest.first()?.to_str()?);
+        let noun = self.names.join(" ");
+        let word = self.rest.first()?.to_str()?;
         let advice = vocabulary::advice(&noun, word).filter(|_| !self.has_implied_verb)?;
         Some(format!("there is no '{noun} {word}': {advice}"))
     }

@@ -43,7 +43,8 @@ fn is_command(line: &str) -> bool {
 }
 
 fn lost(released: &str, program: &Command) -> Vec<String> {
-    let (kept, mut lost) = (inventory(program, ""), Vec::new());
+    let kept = inventory(program, "");
+    let mut lost = Vec::new();
     for (name, words) in
         released.lines().filter(|line| is_command(line)).filter_map(|line| line.split_once('\t'))
     {

@@ -95,7 +95,8 @@ pub(super) fn check_reached(
 
 /// Replays the committed entries up to that time, from the nearest saved state on.
 pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Replayed, Failure> {
-    let (history, commit) = (log.history(), log.hard_state().commit);
+    let history = log.history();
+    let commit = log.hard_state().commit;
     let last = if let Some(Until::Index(wanted)) = until { wanted.min(commit) } else { commit };
     let is_before =
         |saved: &Header| saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at);

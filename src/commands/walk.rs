@@ -10,9 +10,11 @@ use super::{Arguments, help, program};
 
 #[test]
 fn every_command_has_an_example_that_reaches_it() {
-    let (mut program, mut shown) = (program(), BTreeSet::new());
+    let mut program = program();
+    let mut shown = BTreeSet::new();
     for (path, command) in commands(&program.clone()) {
-        let (examples, text) = (help::examples(command, &path), command.clone().render_help().to_string());
+        let examples = help::examples(command, &path);
+        let text = command.clone().render_help().to_string();
         assert!(!examples.is_empty(), "src/commands/examples.txt has no line for `palisade {path}`");
         for example in examples {
             assert!(text.contains(example), "the help of {path} lacks `{example}`, or wraps it");

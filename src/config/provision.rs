@@ -253,7 +253,8 @@ pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
                 ));
             }
         }
-        let (peers, console) = (host.address, host.console);
+        let peers = host.address;
+        let console = host.console;
         // Hosts on different machines may use the same loopback address.
         let is_console_free = console.ip().is_loopback() || taken.insert(console);
         if peers == console || !taken.insert(peers) || !is_console_free {
@@ -356,7 +357,8 @@ impl Authority {
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster);
         params.use_authority_key_identifier_extension = true;
-        let (epoch, since_1970) = (rcgen::date_time_ymd(1970, 1, 1), Duration::from_nanos(now.nanos()));
+        let epoch = rcgen::date_time_ymd(1970, 1, 1);
+        let since_1970 = Duration::from_nanos(now.nanos());
         params.not_before = epoch + since_1970.saturating_sub(CLOCK_TOLERANCE);
         params.not_after = epoch + since_1970 + VALID_YEARS * YEAR;
         let certificate = params.signed_by(&key, &self.issuer).map_err(failed)?;
@@ -453,7 +455,8 @@ fn configuration_text(joined: &Joined, host: &NewHost) -> String {
         .collect();
     let ids = |hosts: &[HostId]| hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let first = first_members.as_ref().map_or_else(String::new, |first| {
-        let (voters, learners) = (ids(&first.voters), ids(&first.learners));
+        let voters = ids(&first.voters);
+        let learners = ids(&first.learners);
         format!("first_voters = [{voters}]\nfirst_learners = [{learners}]\n")
     });
     let plain = if host.plain_console { "plain = true\n" } else { "" };

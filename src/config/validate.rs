@@ -45,7 +45,8 @@ const SYSLOG_PORT: u16 = 6_514;
 /// Reads and validates a configuration file. Paths in it are relative to the file.
 pub fn load(path: &Path) -> Result<Config, ConfigError> {
     let text = crate::text_file::read_toml(path).map_err(|source| {
-        let (path, kind) = (path.to_owned(), source.kind());
+        let path = path.to_owned();
+        let kind = source.kind();
         if kind == std::io::ErrorKind::InvalidData {
             ConfigError::Encoding { path, source }
         } else if kind == std::io::ErrorKind::PermissionDenied {
@@ -61,7 +62,8 @@ pub fn load(path: &Path) -> Result<Config, ConfigError> {
 pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
     load(path).map(|config| config.engines).or_else(|error| {
         let text = crate::text_file::read_toml(path).unwrap_or_default();
-        let (whole, context) = (DeTable::parse_recoverable(&text).0, Context { path, text: &text });
+        let whole = DeTable::parse_recoverable(&text).0;
+        let context = Context { path, text: &text };
         let folder = |section, key| {
             let value = whole.get_ref().get(section)?.get_ref().get(key)?.get_ref();
             Some(context.resolve(Path::new(value.as_str()?)))
@@ -79,7 +81,8 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         let at = error.span().unwrap_or_default();
         let key = DeTable::parse(text).ok().and_then(|whole| key_at(whole.get_ref(), &at));
         let key = key.map(|key| format!("{key}: ")).unwrap_or_default();
-        let (path, reason) = (path.to_owned(), format!("{key}{}", error.message()));
+        let path = path.to_owned();
+        let reason = format!("{key}{}", error.message());
         ConfigError::Syntax { path, line: line_of(text, at), reason }
     })?;
     let host = HostId::new(*file.host.id.get_ref());
@@ -186,7 +189,8 @@ impl Context<'_> {
                 self.refuse("syslog.format", name.span(), reason)
             })
         })?;
-        let (ca, has_automatic) = (self.resolve(&section.ca), section.automatic.unwrap_or(true));
+        let ca = self.resolve(&section.ca);
+        let has_automatic = section.automatic.unwrap_or(true);
         Ok(SyslogConfig { server, port, ca, identity, format, has_automatic })
     }
 
@@ -354,7 +358,8 @@ impl Context<'_> {
         if KEY_LENGTHS.contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Ok(SharedKey(text.clone()));
         }
-        let (shortest, longest) = (KEY_LENGTHS.start(), KEY_LENGTHS.end());
+        let shortest = KEY_LENGTHS.start();
+        let longest = KEY_LENGTHS.end();
         let reason = format!("is not {shortest} to {longest} letters, digits and signs");
         Err(self.refuse(name, key.span(), reason))
     }
@@ -452,7 +457,8 @@ impl Context<'_> {
         let devices = self.devices("firewall.devices", &section.devices)?;
         let (never_block, never_block_names) =
             self.networks_and_names("firewall.never_block", &section.never_block)?;
-        let (table, enabled) = (table.clone(), section.enabled);
+        let table = table.clone();
+        let enabled = section.enabled;
         let on_stop = match section.on_stop.get_ref().as_str() {
             "keep" => OnStop::Keep,
             "open" => OnStop::Open,
@@ -548,7 +554,8 @@ impl Context<'_> {
 fn key_at(table: &DeTable<'_>, at: &Range<usize>) -> Option<String> {
     let holds = |place: Range<usize>| place.start <= at.start && at.end <= place.end;
     table.iter().find_map(|(name, value)| {
-        let (own, inner) = (name.get_ref(), value.get_ref());
+        let own = name.get_ref();
+        let inner = value.get_ref();
         let items = inner.as_array().into_iter().flat_map(|items| items.iter());
         let mut tables = items.map(|item| item.get_ref()).chain([inner]).filter_map(|value| value.as_table());
         match tables.find_map(|table| key_at(table, at)) {

@@ -33,7 +33,8 @@ pub(crate) struct ConsoleReader {
 
 /// Adds the line that marks a start to the log in a server's folder. The container must not run.
 pub(crate) fn mark_start(folder: &Path) {
-    let (path, seconds) = (folder.join(FILE), SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
+    let path = folder.join(FILE);
+    let seconds = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let time = Timestamp::from_seconds(seconds).to_string().replace(".000000", "");
     let line = format!("{START_MARK}{time} ---\r\n");
     let append = || {
@@ -93,7 +94,8 @@ pub(crate) fn is_in_emergency(folder: &Path) -> Option<bool> {
 
 fn emergency_in(output: &str) -> Option<bool> {
     output.lines().rev().find_map(|line| {
-        let (is_reached, is_about_it) = (line.contains("Reached target"), line.contains("Emergency Mode"));
+        let is_reached = line.contains("Reached target");
+        let is_about_it = line.contains("Emergency Mode");
         if (is_reached && is_about_it) || line.contains("You are in emergency mode") {
             return Some(true);
         }
@@ -163,7 +165,8 @@ mod tests {
     fn a_reader_gets_each_byte_once_when_the_log_is_renamed_or_emptied() {
         let folder = std::env::temp_dir().join(format!("console-{}", std::process::id()));
         fs::create_dir(&folder).unwrap();
-        let (path, mut reader) = (folder.join(FILE), ConsoleReader::new(&folder));
+        let path = folder.join(FILE);
+        let mut reader = ConsoleReader::new(&folder);
         let append = |text: &str| {
             File::options().append(true).create(true).open(&path).unwrap().write_all(text.as_bytes()).unwrap()
         };

@@ -113,7 +113,8 @@ pub(crate) fn end(directory: &Path) -> Result<(), Problem> {
 /// must exit when this function returns.
 pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let directory = folder::prepare(directory, User::ROOT)?;
-    let (probes, program) = (Probes::new()?, ProgramFile::own()?);
+    let probes = Probes::new()?;
+    let program = ProgramFile::own()?;
     let _lock = folder::take_lock(&directory.join(LOCK), Duration::ZERO)?;
     let _best_effort = (
         fs::write("/proc/self/oom_score_adj", "-1000"),
@@ -126,7 +127,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let listener = listener.failed_to("open the fence agent's socket")?;
     let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
     let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
-    let (shared, own) = (Arc::clone(&state), Arc::clone(&state));
+    let shared = Arc::clone(&state);
+    let own = Arc::clone(&state);
     let maintenance = thread::Builder::new().spawn(move || maintain_probe_ports(&own, &probes)).failed_to("start a thread")?;
     let waker = maintenance.thread().clone();
     let take_orders = move || {

@@ -94,7 +94,8 @@ pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem>
 /// Creates the service's socket, to which only root and `user` can connect.
 pub(crate) fn listen(directory: &Path, user: User) -> Result<UnixListener, Problem> {
     let steps = || {
-        let (path, draft) = (wire::socket(directory), directory.join("new.sock"));
+        let path = wire::socket(directory);
+        let draft = directory.join("new.sock");
         records::remove(&draft)?;
         let listener = UnixListener::bind(wire::ShortPath::to(&draft)?)?;
         listener.set_nonblocking(true)?;

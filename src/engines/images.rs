@@ -137,7 +137,8 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
 /// Fills the empty draft of an image with the files of a server's volume, in which nothing runs.
 pub(crate) fn copy_server(volume: &Path, draft: &Path, context: &CallContext) -> Result<(), Problem> {
     close_volume(draft)?;
-    let (launch, root) = (Launch::read(volume)?, Root::create(&draft.join(ROOTFS))?);
+    let launch = Launch::read(volume)?;
+    let root = Root::create(&draft.join(ROOTFS))?;
     let top = folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
     formats::copy_files(&root, context, |archive| folder::pack_root(&top, Path::new("."), archive, context))?;
     finish_volume(draft, &root, &formats::launch_as_image(launch, &root)?)

@@ -86,7 +86,8 @@ impl ServerEngine for Lxc {
         definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
-        let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
+        let launch = check_volume(volume)?;
+        let rootfs = volume.join(ROOTFS);
         let names = NicNames::choose(&crate::guest::former_nics(volume), definition);
         names.write(&server_dir.folder)?;
         crate::guest::update(volume, definition, &names);
@@ -361,7 +362,8 @@ impl Guest for Container {
     }
 
     fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure> {
-        let (cgroups, init) = (self.cgroups()?, self.init()?);
+        let cgroups = self.cgroups()?;
+        let init = self.init()?;
         Some(crate::pressure::of_container(|controller| cgroups.folder(controller), &init.path("net/snmp")))
     }
 

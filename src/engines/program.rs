@@ -122,7 +122,8 @@ pub(crate) fn copy_output(
     read_from(command, context, |pipe| {
         let mut chunk = vec![0; CHUNK_BYTES];
         loop {
-            let (mut length, started) = (0, Instant::now());
+            let mut length = 0;
+            let started = Instant::now();
             while let Some(rest @ [_, ..]) = chunk.get_mut(length..) {
                 let count = pipe.read(rest)?;
                 length += count;

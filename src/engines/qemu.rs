@@ -347,7 +347,8 @@ fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64,
 /// The kernel command line for a direct boot. `ip=` has the kernel's format, which initramfs-tools
 /// and dracut read too, and can hold only the primary address.
 fn kernel_command_line(definition: &RunConfig) -> String {
-    let (name, nic) = (&definition.name, Nic::name_of(0));
+    let name = &definition.name;
+    let nic = Nic::name_of(0);
     let address = definition.nic.as_ref().map(|NicConfig { address, gateway, .. }| match address {
         IpNet::V4(network) => format!(" ip={}::{gateway}:{}:{name}:{nic}:off", network.addr(), network.netmask()),
         IpNet::V6(network) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{nic}:off", network.addr(), network.prefix_len()),

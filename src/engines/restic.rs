@@ -107,7 +107,8 @@ impl<'a> Repository<'a> {
 
 /// Accepts a folder that only root can change, and that is empty or a repository.
 fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Result<(), Problem> {
-    let (shown, may_create) = (quoted(folder.display()), pools.is_some());
+    let shown = quoted(folder.display());
+    let may_create = pools.is_some();
     let taken = [pools.unwrap_or_default(), vec![service.display().to_string()]].concat();
     let refuse = |why: &str| {
         invalid(format!("{shown} {why}; name an empty folder that only root can change, such as /srv/restic"))

@@ -200,7 +200,8 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     let watchdog_feeder = WatchdogFeeder::start().failed_to("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
-    let (server_dirs, leases) = (ServerDirs::new(&directory), Arc::new(Leases::open(&directory)?));
+    let server_dirs = ServerDirs::new(&directory);
+    let leases = Arc::new(Leases::open(&directory)?);
     let runs = Arc::new(Runs::open(&server_dirs)?);
     // Start the lease watchdog first, since pools can take long to open.
     watchdog::start(server_dirs.clone(), Arc::clone(&leases), Arc::clone(&runs))?;
@@ -285,7 +286,8 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     }
     let directory = folder::prepare(directory, User::ROOT)?;
     let _lock = folder::take_over(&directory)?;
-    let (server_dirs, leases) = (ServerDirs::new(&directory), Leases::open(&directory).ok());
+    let server_dirs = ServerDirs::new(&directory);
+    let leases = Leases::open(&directory).ok();
     server_dirs.recover();
     let stop = |server_dir: &ServerDir| {
         let grace =

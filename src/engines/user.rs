@@ -95,7 +95,8 @@ impl User {
 
     /// Explains why this user could not open a file of an image.
     pub(crate) fn unreadable_image(self, path: &Path, error: &io::Error) -> Problem {
-        let (path, uid) = (quoted(path.display()), self.uid);
+        let path = quoted(path.display());
+        let uid = self.uid;
         if error.kind() == io::ErrorKind::PermissionDenied {
             invalid(format!("the host's user ({uid}) may not read {path}; put the image where it may"))
         } else {

@@ -131,7 +131,8 @@ impl Checkpoints {
         let moved = |source| CheckpointsError::Replace { path: making.clone(), source };
         remove_directory(&making).map_err(moved)?;
         let database = open_database(&making).ok_or_else(|| CheckpointsError::Closed(making.clone()))?;
-        let (new, old) = (Parts::of::<ReadModels>(&making), Parts::of::<ReadModels>(&self.path(DIRECTORY)));
+        let new = Parts::of::<ReadModels>(&making);
+        let old = Parts::of::<ReadModels>(&self.path(DIRECTORY));
         new.link(&old, &folded.views.parts());
         put(&database, &making, &folded.model)?;
         put(&database, &making, &folded.views)?;
@@ -186,7 +187,8 @@ impl Checkpoints {
     }
 
     fn discard(&self) {
-        let (from, to) = (self.path(DIRECTORY), self.path(DISCARDED));
+        let from = self.path(DIRECTORY);
+        let to = self.path(DISCARDED);
         if from.exists()
             && let Err(error) = fs::rename(&from, &to)
         {

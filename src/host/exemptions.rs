@@ -60,7 +60,8 @@ pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(
 fn gateways4(table: &str) -> impl Iterator<Item = IpAddr> {
     table.lines().skip(1).filter_map(|line| {
         let mut fields = line.split_whitespace().skip(1);
-        let (destination, gateway) = (fields.next()?, fields.next()?);
+        let destination = fields.next()?;
+        let gateway = fields.next()?;
         let gateway = u32::from_str_radix(gateway, 16).ok().filter(|gateway| *gateway != 0)?;
         (destination == "00000000").then(|| IpAddr::V4(Ipv4Addr::from(gateway.to_ne_bytes())))
     })

@@ -311,7 +311,8 @@ impl Node {
     ) {
         match read_manifest(manifest).filter(|_| self.tracker.key.is_some()) {
             Some(seals) => {
-                let (applied, last) = (self.applied, self.core.status().last);
+                let applied = self.applied;
+                let last = self.core.status().last;
                 outputs.push(Output::Fetch(FetchOrder { from, at, seals, applied, last }));
             }
             None => {
@@ -325,7 +326,8 @@ impl Node {
     pub(super) fn fetched(&mut self, index: LogIndex, seals: Vec<Seal>, now: Now, outputs: &mut Vec<Output>) {
         if self.tracker.seals.len() < seals.len() {
             // What is to be erased of them is erased again.
-            (self.tracker.ordered, self.tracker.erased) = (None, None);
+            self.tracker.ordered = None;
+            self.tracker.erased = None;
             self.tracker.seals = seals;
         }
         self.drive(CoreInput::Fetched { index }, now, outputs);
@@ -414,7 +416,8 @@ impl Node {
         }
         let compared = self.tracker.compared();
         let Some(snapshot) = snapshot_of(compared) else { return };
-        (self.tracker.told, self.tracker.base) = (self.tracker.compared, base);
+        self.tracker.told = self.tracker.compared;
+        self.tracker.base = base;
         self.drive(CoreInput::Retired { base, snapshot }, now, outputs);
         outputs.push(Output::Retire { below: base.index.next(), erased });
     }
@@ -425,7 +428,8 @@ impl Node {
         if tracker.key.is_none() {
             return Vec::new();
         }
-        let (committed, chapters) = (self.model.chapters(), speculation.chapters());
+        let committed = self.model.chapters();
+        let chapters = speculation.chapters();
         let is_cut = committed.last_cut() != chapters.last_cut();
         let stats = LogStats { bytes: if is_cut { 0 } else { tracker.open_bytes } };
         let mut bodies = Vec::new();
@@ -519,7 +523,8 @@ impl Node {
             let is_open =
                 |seal: &&Seal| chapters.get(seal.chapter).is_some_and(|held| !held.witnesses.contains(&host));
             let witness = |seal: &Seal| {
-                let (chapter, signature) = (seal.chapter, key.sign(&seal.hash()));
+                let chapter = seal.chapter;
+                let signature = key.sign(&seal.hash());
                 CommandBody::WitnessSeal(SealWitnessed { chapter, host, signature })
             };
             let seal = || compared.iter().rev().take(MAX_LOOK_BACK).rfind(is_open).map(witness);

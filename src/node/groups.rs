@@ -35,7 +35,8 @@ impl Node {
 
 /// Drops the notice of a commit if the next group follows it in the same turn and carries it too.
 pub(super) fn drop_covered(outputs: &mut Vec<Output>) {
-    let (mut last_to, mut covered) = (BTreeMap::new(), Vec::new());
+    let mut last_to = BTreeMap::new();
+    let mut covered = Vec::new();
     for (place, output) in outputs.iter().enumerate() {
         if let Output::Send { to, message } = output
             && let Some((earlier_place, earlier)) = last_to.insert(*to, (place, message))

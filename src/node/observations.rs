@@ -152,7 +152,8 @@ impl Observations {
                 Priority::Observation
             }
         };
-        let (id, observed_at) = (randomness.command_id(), observation.observed_at);
+        let id = randomness.command_id();
+        let observed_at = observation.observed_at;
         let body = CommandBody::Observe(observation.fact);
         let command = Command { id, origin: self.origin, observed_at, by: Caller::SYSTEM, body };
         let bytes = wire::encode_command(&command);
@@ -263,7 +264,8 @@ impl Observations {
         let count = if numbers < count { 0 } else { count };
         let origin = Origin { sequence: to, ..self.origin };
         let dropped = SpoolDropped { host: origin.host, from, to, count };
-        let (by, body) = (Caller::SYSTEM, CommandBody::DropSpool(dropped));
+        let by = Caller::SYSTEM;
+        let body = CommandBody::DropSpool(dropped);
         self.push(Command { id, origin, observed_at, by, body }, fresh_ticket());
     }
 
@@ -355,7 +357,8 @@ impl Observations {
     /// Removes observations that are folded here. Returns the sources whose provisional blocks the
     /// log has judged, except those that an observation still on its way has blocked as well.
     pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
-        let (mut judged, waited) = (Vec::new(), self.window.len());
+        let mut judged = Vec::new();
+        let waited = self.window.len();
         self.window.retain(|(_, waiting)| {
             let is_settled = waiting.is_settled(applied);
             if is_settled {

@@ -224,7 +224,8 @@ fn a_loss_at_the_end_of_a_start_is_said_before_the_next_start_begins() {
     world.observe(1);
     world.durable(1);
     world.observations.resume(world.spool[2].sequence);
-    let (from, to) = (after(world.spool[2].sequence), given_before(2));
+    let from = after(world.spool[2].sequence);
+    let to = given_before(2);
     let gap = SpoolItem::Dropped(log_format::spool::SpoolDropped { from, to, count: None });
     let first = SpoolItem::Record(world.spool[3].clone());
     world.tell(Spooled::Read { items: vec![gap, first], is_end: true });

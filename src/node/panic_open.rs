@@ -81,7 +81,8 @@ impl Switch {
         let mode =
             if lines.next() == Some("watch") { EnforcementMode::Watch } else { EnforcementMode::Block };
         let mut text = || Text::new(lines.next().unwrap_or_default().as_bytes());
-        let (by, note) = (text(), text());
+        let by = text();
+        let note = text();
         Self { mode, by, note, at: lines.next().and_then(Timestamp::parse), earlier: Vec::new() }
     }
 
@@ -124,7 +125,8 @@ mod tests {
 
     #[test]
     fn each_order_reaches_the_log_in_turn() {
-        let (watch, block) = (EnforcementMode::Watch, EnforcementMode::Block);
+        let watch = EnforcementMode::Watch;
+        let block = EnforcementMode::Block;
         let mut switch = None;
         for (second, mode) in [(10, watch), (12, block), (13, watch), (13, watch), (5, block), (99, block)] {
             switch = Some(order(mode, &second.to_string(), second).after(switch));
@@ -143,7 +145,8 @@ mod tests {
 
     #[test]
     fn a_host_is_open_since_the_first_order_of_the_last_period() {
-        let (watch, block) = (EnforcementMode::Watch, EnforcementMode::Block);
+        let watch = EnforcementMode::Watch;
+        let block = EnforcementMode::Block;
         let mut switch = None;
         for (second, mode) in [(10, watch), (12, block), (13, watch), (20, watch)] {
             switch = Some(order(mode, "", second).after(switch));

@@ -258,8 +258,10 @@ impl Node {
             return;
         }
         self.peers.next_ping = now.monotonic + PING_EVERY;
-        let (applied, commit) = (self.applied, self.core.status().commit);
-        let (lacks_chapters, status) = (self.lacks_chapters(), self.peers.own_status.clone());
+        let applied = self.applied;
+        let commit = self.core.status().commit;
+        let lacks_chapters = self.lacks_chapters();
+        let status = self.peers.own_status.clone();
         let status = Bytes::from(wire::Ping { applied, commit, lacks_chapters, status }.encode());
         for &to in self.peers.peers.keys() {
             let message = PeerMessage::Ping { sent_at: now.wall, status: status.clone() };

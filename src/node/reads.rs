@@ -251,7 +251,8 @@ mod tests {
 
     #[test]
     fn a_reader_is_answered_once_its_index_is_folded() {
-        let (mut reads, ticket) = (Reads::default(), Ticket::new(1));
+        let mut reads = Reads::default();
+        let ticket = Ticket::new(1);
         assert_eq!(reads.ask(ticket, reader(ticket), at(0)), Ok(()));
         assert_eq!(reads.take_asked(), [ticket]);
         assert_eq!(reads.take_asked(), [], "it is asked once");
@@ -263,7 +264,8 @@ mod tests {
 
     #[test]
     fn a_reader_is_refused_at_its_deadline_and_not_before() {
-        let (mut reads, ticket) = (Reads::default(), Ticket::new(1));
+        let mut reads = Reads::default();
+        let ticket = Ticket::new(1);
         assert_eq!(reads.ask(ticket, reader(ticket), at(0)), Ok(()));
         assert_eq!(reads.take_late(at(1)), []);
         assert_eq!(reads.take_late(at(2)), [reader(ticket)]);
@@ -281,8 +283,10 @@ mod tests {
 
     #[test]
     fn a_refusal_waits_for_the_entries_that_it_rests_on() {
-        let (mut reads, ticket) = (Reads::default(), Ticket::new(1));
-        let (requester, outcome) = (Requester::Nobody, Outcome::Busy);
+        let mut reads = Reads::default();
+        let ticket = Ticket::new(1);
+        let requester = Requester::Nobody;
+        let outcome = Outcome::Busy;
         let refusal = Reader::Refusal { requester, outcome, rests_on: LogIndex::new(7) };
         assert_eq!(reads.ask(ticket, refusal.clone(), at(0)), Ok(()));
         assert_eq!(reads.take_folded(LogIndex::new(9)), [], "nobody has confirmed it");
@@ -293,7 +297,8 @@ mod tests {
 
     #[test]
     fn a_refusal_is_not_told_once_the_command_has_come_again() {
-        let (mut reads, ticket) = (Reads::default(), Ticket::new(1));
+        let mut reads = Reads::default();
+        let ticket = Ticket::new(1);
         let requester = Requester::Own(Ticket::new(9));
         let refusal = Reader::Refusal { requester, outcome: Outcome::Busy, rests_on: LogIndex::new(7) };
         assert_eq!(reads.ask(ticket, refusal, at(0)), Ok(()));

@@ -142,11 +142,12 @@ impl Node {
 
     fn state_to_save(&self, now: Now) -> Option<SaveOrder> {
         // After a power cut the host must know that the state's entries are committed.
-        let (compared, commit) = (self.tracker.compared(), self.core.durable_commit());
+        let compared = self.tracker.compared();
+        let commit = self.core.durable_commit();
         let seals = compared.get(..compared.partition_point(|seal| seal.last.index <= commit))?;
         let durable = seals.last()?.last.index;
-        let (chapters, every) =
-            (self.model.chapters(), self.tracker.settings().retention_every.min(SAVE_EVERY));
+        let chapters = self.model.chapters();
+        let every = self.tracker.settings().retention_every.min(SAVE_EVERY);
         let cut_at = |number: u64| chapters.get(ChapterNumber::new(number)).map(|held| held.cut_at);
         let period = |at: Timestamp| u128::from(at.nanos()) / every.as_nanos().max(1);
         let is_due = |seal: &&Seal| {
@@ -173,10 +174,12 @@ impl Node {
 
     /// The old chapters and the states are checked.
     pub(super) fn mended(&mut self, Mended { lacking, has_changed }: Mended, now: Now) {
-        (self.saving.lacking, self.saving.mend) = (lacking, NextRun::From(now.monotonic + TRY_AGAIN));
+        self.saving.lacking = lacking;
+        self.saving.mend = NextRun::From(now.monotonic + TRY_AGAIN);
         if has_changed {
             // What has come may hold erased data, and the newest state may have been damaged.
-            (self.saving.newest, self.saving.tidied) = (None, None);
+            self.saving.newest = None;
+            self.saving.tidied = None;
             self.tracker.erase_again();
         }
     }
@@ -191,7 +194,8 @@ impl Node {
 
     /// The chapters of a snapshot are here, some perhaps without their files.
     pub(super) fn note_fetched(&mut self, state: Option<Box<Folded>>) {
-        (self.saving.fetched, self.saving.has_more_chapters) = (state, true);
+        self.saving.fetched = state;
+        self.saving.has_more_chapters = true;
     }
 
     /// Goes on from the state that came with the snapshot up to this entry, if there is one.

@@ -130,7 +130,8 @@ mod tests {
 
     #[test]
     fn a_chapter_that_came_with_a_snapshot_meanwhile_is_taken_as_it_is() {
-        let (disk, data) = (Arc::new(MemoryDisk::new()), Path::new("/data"));
+        let disk = Arc::new(MemoryDisk::new());
+        let data = Path::new("/data");
         disk.create_dir(data).unwrap();
         let setup = WalSetup {
             identity: WalIdentity { cluster: CLUSTER, host: HOST, incarnation: Incarnation::new(1) },
@@ -151,7 +152,9 @@ mod tests {
         let batch = Batch { hard_state, entries: &entries, conf_state: None, durability: Durability::Sync };
         wal.append(&batch).unwrap();
         let history = History::new(Arc::clone(&disk), data, wal.reader());
-        let (chapter, first, last) = (ChapterNumber::new(1), LogIndex::new(1), LogIndex::new(2));
+        let chapter = ChapterNumber::new(1);
+        let first = LogIndex::new(1);
+        let last = LogIndex::new(2);
         let previous = Hash::default();
         let plan = ChapterPlan { cluster: CLUSTER, chapter, first, last, previous, members: members(&[1]) };
         let fetched = chapter::build(&*disk, data, &plan, history.iter(first, last.next())).unwrap();

@@ -209,8 +209,11 @@ fn write_as<D: Disk>(
     folded: &Folded,
     name: Name, last: LogIndex, erased: LogIndex,
 ) -> anyhow::Result<Header> {
-    let ((disk, data), frames) = (history.place(), folded.hashed_frames()?);
-    let (level, at, hash) = (folded.model.level(), folded.model.last_accepted_at(), state::hash(&frames));
+    let (disk, data) = history.place();
+    let frames = folded.hashed_frames()?;
+    let level = folded.model.level();
+    let at = folded.model.last_accepted_at();
+    let hash = state::hash(&frames);
     let header = Header { name, form: FORM, level, last, at, erased, hash };
     let attacks = folded.attack_frames().take_while(|_| !name.is_past);
     let hash_of = |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
@@ -243,7 +246,8 @@ fn save<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) ->
 }
 
 fn save_own<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
-    let (history, SaveOrder { chapter, last, durable, agreed: _ }) = (context.history, *order);
+    let history = context.history;
+    let SaveOrder { chapter, last, durable, agreed: _ } = *order;
     let (disk, data) = history.place();
     let is_sound = |header: &Header| Reader::open(disk, data, header.name).and_then(Reader::check).is_ok();
     let will_do = |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);

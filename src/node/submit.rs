@@ -121,7 +121,8 @@ impl Node {
         };
         // It was sent again: what is decided now holds, also if it was to be refused before.
         self.reads.withdraw(requester);
-        let (clock, now) = (now.wall, speculation.time(now));
+        let clock = now.wall;
+        let now = speculation.time(now);
         let priority = command.body.priority();
         let room = match priority {
             CommandPriority::Observation => MAX_IN_FLIGHT - KEPT_FOR_PEOPLE,
@@ -364,7 +365,8 @@ impl Node {
     /// answer, ends blocks whose time is over.
     pub(super) fn issue_own_commands(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let Some(speculation) = &self.speculation else { return };
-        let (clocks, now) = (now, speculation.time(now));
+        let clocks = now;
+        let now = speculation.time(now);
         let mut bodies = Vec::from_iter(self.level_to_raise(&speculation.model));
         bodies.extend(self.identity.unenrolled(&speculation.model));
         bodies.extend(speculation.clock_to_record(clocks));

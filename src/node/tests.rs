@@ -517,7 +517,8 @@ impl Host {
             options: WalOptions { file_bytes: 1 << 20 },
             stamps: Box::new(|| FileStamp { nonce: 7, created_at: Timestamp::ZERO }),
         };
-        let (disk, path) = (Arc::new(MemoryDisk::new()), Path::new("/data"));
+        let disk = Arc::new(MemoryDisk::new());
+        let path = Path::new("/data");
         let members = ConfState::new(all.iter().copied(), []);
         let mut wal = Wal::create(Arc::clone(&disk), path, setup(), members).expect("the log begins");
         write(&mut wal);

@@ -330,7 +330,9 @@ pub fn decode_outcome(bytes: &[u8]) -> Outcome {
     match message.get_kind() {
         proto::Outcome_Kind::COMMITTED => Outcome::Committed { index: LogIndex::new(message.get_index()) },
         proto::Outcome_Kind::REJECTED => {
-            let (code, field, detail) = (message.take_code(), message.take_field(), message.take_detail());
+            let code = message.take_code();
+            let field = message.take_field();
+            let detail = message.take_detail();
             let host = HostId::new(message.get_unprobed_host());
             let network = message.take_unprobed_network();
             let address = address(message.get_unprobed_address()).ok();
@@ -457,7 +459,8 @@ mod tests {
         };
         let id = CommandId::new([5; 16]);
         let actor = Actor::Administrator(Text::new(b"ana"));
-        let (kind, address) = (CredentialKind::Session, IpAddr::from([192, 0, 2, 9]));
+        let kind = CredentialKind::Session;
+        let address = IpAddr::from([192, 0, 2, 9]);
         let credential = Some(Credential { kind, id: CredentialId::new([6; 16]), address });
         let [method, route, path, user_agent] =
             ["PUT", "/a/{b}", "/a/1", "curl"].map(|text| Text::new(text.as_bytes()));
@@ -476,8 +479,10 @@ mod tests {
 
     #[test]
     fn names_of_telephone_systems_arrive_as_they_were_sent() {
-        let (network, by) = ("2001:db8::/32".parse().expect("a network"), Actor::System);
-        let (name, customer) = (Text::new(b"Office"), Text::default());
+        let network = "2001:db8::/32".parse().expect("a network");
+        let by = Actor::System;
+        let name = Text::new(b"Office");
+        let customer = Text::default();
         check(CommandBody::NameEndpoint(EndpointNamed { network, name, customer, by: by.clone() }));
         check(CommandBody::UnnameEndpoint(EndpointUnnamed { network, by }));
     }
@@ -523,15 +528,20 @@ mod tests {
 
     #[test]
     fn commands_about_the_cluster_arrive_as_they_were_sent() {
-        let (token, verifier, key_hash) = (JoinTokenId::new([7; 16]), [8; 32], [9; 32]);
-        let (host, chapter) = (HostId::new(3), ChapterNumber::new(5));
-        let (voter, sensor) = (HostRole::VoterCapable, HostRole::SensorOnly);
+        let token = JoinTokenId::new([7; 16]);
+        let verifier = [8; 32];
+        let key_hash = [9; 32];
+        let host = HostId::new(3);
+        let chapter = ChapterNumber::new(5);
+        let voter = HostRole::VoterCapable;
+        let sensor = HostRole::SensorOnly;
         check(CommandBody::IssueJoinToken { token, verifier, role: voter, seconds: None });
         check(CommandBody::IssueJoinToken { token, verifier, role: sensor, seconds: Some(0) });
         check(CommandBody::RevokeJoinToken { token });
         for (peer, is_witness) in [("192.0.2.9:7401", false), ("[2001:db8::9]:7401", true)] {
             let addresses = vec![IpAddr::from([192, 0, 2, 9]), "2001:db8::9".parse().expect("an address")];
-            let (name, peer) = (Text::new(b"delta"), peer.parse().expect("an address and port"));
+            let name = Text::new(b"delta");
+            let peer = peer.parse().expect("an address and port");
             check(CommandBody::JoinHost { token, name, addresses, peer, is_witness });
         }
         check(CommandBody::RemoveHost { host });
@@ -539,12 +549,14 @@ mod tests {
         check(CommandBody::TransferLeadership { to: HostId::new(4) });
         check(CommandBody::AddAuthority { certificate: vec![1, 2, 3] });
         check(CommandBody::RetireAuthority { key_hash });
-        let (mode, note) = (log_format::event::EnforcementMode::Watch, Text::new(b"n"));
+        let mode = log_format::event::EnforcementMode::Watch;
+        let note = Text::new(b"n");
         check(CommandBody::SwitchHost(HostSwitched { host, mode, by: Actor::System, note }));
         let note = Text::new(b"n");
         check(CommandBody::SetHostMode(HostModeSet { host, mode, by: Actor::System, note }));
         check(CommandBody::AnnounceKey(HostKeyAnnounced { host, key: [4; 32] }));
-        let (from, to) = (OriginSequence::new(4), OriginSequence::new(9));
+        let from = OriginSequence::new(4);
+        let to = OriginSequence::new(9);
         check(CommandBody::DropSpool(SpoolDropped { host, from, to, count: 6 }));
         check(CommandBody::WitnessSeal(SealWitnessed { chapter, host, signature: vec![6; 64] }));
     }
@@ -557,7 +569,8 @@ mod tests {
             sequence: OriginSequence::new(0),
         };
         let body = CommandBody::ExpireBlocks;
-        let (id, by) = (CommandId::default(), Caller::SYSTEM);
+        let id = CommandId::default();
+        let by = Caller::SYSTEM;
         let command = Command { id, origin, observed_at: Timestamp::ZERO, by, body };
         assert!(matches!(decode_command(&encode_command(&command)), Err(WireError::Field("body"))));
     }
@@ -579,7 +592,8 @@ mod tests {
 
     #[test]
     fn outcomes_arrive_as_they_were_sent() {
-        let (code, detail) = ("not_listed".to_owned(), "it is free".to_owned());
+        let code = "not_listed".to_owned();
+        let detail = "it is free".to_owned();
         let unprobed =
             Unprobed { host: HostId::new(2), address: [192, 0, 2, 1].into(), network: "lan".to_owned() };
         let asking =

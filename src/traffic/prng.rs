@@ -42,7 +42,9 @@ mod tests {
 
     #[test]
     fn equal_seeds_roll_equal_numbers_and_others_do_not() {
-        let (mut one, mut same, mut other) = (Prng::new(1), Prng::new(1), Prng::new(2));
+        let mut one = Prng::new(1);
+        let mut same = Prng::new(1);
+        let mut other = Prng::new(2);
         let first = one.hex_32();
         assert_eq!(first, same.hex_32());
         assert_ne!(first, other.hex_32());

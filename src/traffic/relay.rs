@@ -122,7 +122,9 @@ fn serve<A: Side, B: Side>(
             continue;
         }
         open.fetch_add(1, Ordering::SeqCst);
-        let (connect, open, stop) = (Arc::clone(&connect), Arc::clone(&open), stop.clone());
+        let connect = Arc::clone(&connect);
+        let open = Arc::clone(&open);
+        let stop = stop.clone();
         thread::spawn(move || {
             // A far side that is not there closes this connection; the browser tries again.
             let _carried = connect().and_then(|far| carry(&near, &far, &stop));
@@ -136,9 +138,12 @@ fn serve<A: Side, B: Side>(
 fn carry(near: &impl Side, far: &impl Side, stop: &Stop) -> io::Result<()> {
     near.prepare()?;
     far.prepare()?;
-    let (mut back_from, mut back_to, back_stop) = (far.again()?, near.again()?, stop.clone());
+    let mut back_from = far.again()?;
+    let mut back_to = near.again()?;
+    let back_stop = stop.clone();
     let back = thread::spawn(move || copy(&mut back_from, &mut back_to, &back_stop));
-    let (mut from, mut to) = (near.again()?, far.again()?);
+    let mut from = near.again()?;
+    let mut to = far.again()?;
     let there = copy(&mut from, &mut to, stop);
     let back = back.join().unwrap_or(Ok(()));
     there.and(back)

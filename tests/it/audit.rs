@@ -28,7 +28,8 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
     let offline =
         || output_of(Command::new(binary()).args(["audit", "export", "--data"]).arg(cluster.data(0)));
     for file in [offline(), run(&cluster, "audit export")] {
-        let (unblock, said) = (unblock_in(&file), verify(&file, &[]).unwrap());
+        let unblock = unblock_in(&file);
+        let said = verify(&file, &[]).unwrap();
         assert_eq!(unblock["actor"]["name"], "Ada Lovelace");
         // Midnight may have sealed it already.
         let sealed: u64 = word_after(&said, "sealed up to entry ").parse().unwrap();
@@ -41,7 +42,8 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
         unblock_in(&run(&cluster, "audit export --records"))["sealed"] == true
     });
     let said = verify(&offline(), &[]).unwrap();
-    let (seal, key) = (word_after(&said, "newest seal "), word_after(&said, "with key "));
+    let seal = word_after(&said, "newest seal ");
+    let key = word_after(&said, "with key ");
     let file = run(&cluster, "audit export");
     verify(&file, &["--seal", seal, "--key", key]).unwrap();
     assert!(verify(&file, &["--seal", key]).unwrap_err().contains("from another log"));

@@ -93,7 +93,8 @@ fn the_console_clones_replicates_and_restores_a_server() {
             .run_in(Host1, "/usr/sbin/ip")
             .args("route add local 203.0.113.7 dev lo".split(' ')),
     );
-    let (stop, options) = (Stop::new(), office_of_three());
+    let stop = Stop::new();
+    let options = office_of_three();
     let inside = stop.clone();
     let phones = thread_in(&lab.cluster.network, Office, move || office::run(&options, &inside, drop));
     let configuration = lab.cluster.data(Host1).with_file_name("palisade.toml");

@@ -130,7 +130,8 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
         drop_packets(&cluster, place, &[Hook::Input], "meta nfproto ipv4 tcp dport 7100");
     }
     let count = |cluster: &WireCluster, words| cluster.log(DemoNamespace::Host3).matches(words).count();
-    let (detour, back) = ("reaching a host at a further address", "the configured address works again");
+    let detour = "reaching a host at a further address";
+    let back = "the configured address works again";
     wait_until("the hosts go on", || 2 <= count(&cluster, detour) && cluster.is_whole());
     cluster.kill(DemoNamespace::Host3);
     // A restart empties its log.
@@ -201,11 +202,14 @@ struct Load {
 
 impl Load {
     fn start(cluster: &WireCluster) -> Self {
-        let (stop, acknowledged) = (Arc::new(AtomicBool::new(false)), Arc::default());
+        let stop = Arc::new(AtomicBool::new(false));
+        let acknowledged = Arc::default();
         let counts: [Arc<AtomicUsize>; 3] = Default::default();
         let writers = DemoNamespace::HOSTS.into_iter().zip(20..).zip(&counts).map(|((place, net), count)| {
-            let (client, stop) = (cluster.api(place), Arc::clone(&stop));
-            let (count, acknowledged) = (Arc::clone(count), Arc::clone(&acknowledged));
+            let client = cluster.api(place);
+            let stop = Arc::clone(&stop);
+            let count = Arc::clone(count);
+            let acknowledged = Arc::clone(&acknowledged);
             thread_in(&cluster.network, place, move || write_on(net, &client, &stop, &count, &acknowledged))
         });
         Self { writers: writers.collect(), stop, counts, acknowledged }

@@ -94,7 +94,8 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     (0..8).for_each(|_| block(&cluster));
     cluster.wait_for_one_state();
     assert!(cluster.term(2).success());
-    let (control, gone) = (chapter(&cluster, 2, 1).join("control.zst"), chapter(&cluster, 2, 2));
+    let control = chapter(&cluster, 2, 1).join("control.zst");
+    let gone = chapter(&cluster, 2, 2);
     flip_byte(&control, fs::read(&control).unwrap().len() / 2);
     fs::remove_dir_all(&gone).unwrap();
     flip_an_entry(cluster.data(2));
@@ -250,7 +251,8 @@ fn start(folder: &Scratch) -> Cluster {
 /// Fills chapters until the unique text is in no file of these hosts, and prints when it left which
 /// files.
 fn fill_until_erased(cluster: &Cluster, hosts: &[usize]) {
-    let (started, mut cut) = (Instant::now(), None);
+    let started = Instant::now();
+    let mut cut = None;
     let mut before = Vec::new();
     loop {
         if cut.is_none() && cluster.log(0).contains("attack data erased") {

@@ -101,7 +101,8 @@ impl Cluster {
         let mut cluster =
             Self { hosts: vec![Host { configuration, config, log, process: None }], _folder: folder };
         // The seeded configuration uses the default ports, which a real host may occupy.
-        let (peers, console) = ("127.0.0.1:7090", "127.0.0.1:7091");
+        let peers = "127.0.0.1:7090";
+        let console = "127.0.0.1:7091";
         cluster.configure(0, |text| {
             text.replace(peers, &free_address().to_string()).replace(console, &free_address().to_string())
         });

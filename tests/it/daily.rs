@@ -90,7 +90,8 @@ fn the_history_of_an_address_has_times_that_other_commands_read() {
 fn files_from_other_machines_do_not_keep_a_host_from_starting() {
     let mut cluster = Cluster::start(1);
     run(&cluster, &["deny", "203.0.113.7", "--note", "Zürich"]);
-    let (export, folder) = (run(&cluster, &["audit", "export"]), Scratch::new("daily"));
+    let export = run(&cluster, &["audit", "export"]);
+    let folder = Scratch::new("daily");
     let verify = |bytes: Vec<u8>| {
         fs::write(folder.path().join("export"), bytes).unwrap();
         Command::new(binary()).args(["audit", "verify"]).arg(folder.path().join("export")).output().unwrap()

@@ -197,7 +197,8 @@ impl Demo {
 
     /// Waits until an address is blocked and this many hosts drop it.
     pub(crate) fn wait_for_blocked(&mut self, address: &str, dropped_on: usize) {
-        let (source, dropped) = (format!("{address} ("), format!("dropped on {dropped_on} of 3"));
+        let source = format!("{address} (");
+        let dropped = format!("dropped on {dropped_on} of 3");
         let is_it = |block: &str| block.contains(&source) && block.contains(&dropped);
         self.wait_for(&format!("{address} is {dropped}"), |demo| {
             demo.lines().iter().any(|line| line.split("), ").any(is_it))

@@ -56,7 +56,8 @@ fn the_sensors_report_the_attackers_and_not_the_office() {
 
 /// Records an office, two password guessers and a scanner at one registrar.
 fn record_a_day(file: &Path) {
-    let (address, mut map) = (free_address(), AddressMap::default());
+    let address = free_address();
+    let mut map = AddressMap::default();
     for (real, recorded) in RECORDED {
         map = map.address(real.parse().unwrap(), recorded.parse().unwrap());
     }
@@ -91,7 +92,8 @@ fn from(source: &str) -> AttackOptions {
 
 /// The attacks that the engine detects in a capture.
 fn sense(file: &Path) -> Vec<AttackObserved> {
-    let (mut engine, mut findings) = (Engine::new(Policy::default(), [7; 16]), Vec::new());
+    let mut engine = Engine::new(Policy::default(), [7; 16]);
+    let mut findings = Vec::new();
     let mut capture = PcapFile::open(file).unwrap();
     while let Some(frame) = capture.next() {
         engine.frame(&frame.unwrap(), &mut findings);

@@ -89,7 +89,8 @@ fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
 
 /// Sends a packet from this address to a host's SIP port.
 fn send(network: &Namespaces, source: &str, place: DemoNamespace) {
-    let (source, target) = (source.to_owned(), place.ipv4().unwrap());
+    let source = source.to_owned();
+    let target = place.ipv4().unwrap();
     let sending = thread_in(network, DemoNamespace::Attacker, move || {
         UdpSocket::bind((source.as_str(), 0)).unwrap().send_to(b"\r\n\r\n", (target, 5060)).unwrap();
     });

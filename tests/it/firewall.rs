@@ -444,7 +444,8 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         let mut firewall = open();
         firewall.converge(&everything(), now()).unwrap();
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
-        let (layout, ports) = (on_devices(&[WIRE]), PortRange { first: 5080, last: 5090 });
+        let layout = on_devices(&[WIRE]);
+        let ports = PortRange { first: 5080, last: 5090 };
         assert_eq!(firewall.relayout(on_ports(&layout, &[ports]).unwrap()).unwrap(), TableState::Rebuilt);
         assert_eq!(firewall.relayout(on_ports(&layout, &[ports]).unwrap()).unwrap(), TableState::Intact);
         assert!(on_ports(&layout, &[]).is_err());

@@ -114,7 +114,8 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
 /// channel.
 fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, (sender, asked)) = (listener.local_addr().unwrap(), channel());
+    let address = listener.local_addr().unwrap();
+    let (sender, asked) = channel();
     std::thread::spawn(move || {
         for (count, stream) in listener.incoming().enumerate() {
             let mut stream = stream.unwrap();

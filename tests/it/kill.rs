@@ -116,10 +116,12 @@ struct Load {
 impl Load {
     fn start(cluster: &Cluster) -> Self {
         let clients: Vec<ApiClient> = (0..cluster.len()).map(|host| cluster.api(host)).collect();
-        let (stop, acknowledged) = (Arc::new(AtomicBool::new(false)), Arc::default());
+        let stop = Arc::new(AtomicBool::new(false));
+        let acknowledged = Arc::default();
         let writers = (0..WRITERS).map(|writer| {
-            let (clients, stop, acknowledged) =
-                (clients.clone(), Arc::clone(&stop), Arc::clone(&acknowledged));
+            let clients = clients.clone();
+            let stop = Arc::clone(&stop);
+            let acknowledged = Arc::clone(&acknowledged);
             thread::spawn(move || write_on(writer, &clients, &stop, &acknowledged))
         });
         Self { writers: writers.collect(), stop, acknowledged }

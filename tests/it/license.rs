@@ -87,7 +87,8 @@ struct LicenseFixture {
 
 impl LicenseFixture {
     fn start() -> Self {
-        let (mut cluster, folder) = (Cluster::make(2), Scratch::new("license"));
+        let mut cluster = Cluster::make(2);
+        let folder = Scratch::new("license");
         let server = serve(folder.path().join("licenses"));
         let more = format!("\n[license]\nurl = \"http://{server}/\"\n[outside]\nallow = [\"127.0.0.1\"]\n");
         cluster.configure(0, |text| text + &more);
@@ -121,7 +122,8 @@ impl LicenseFixture {
         let repeated = line.replace("is in force", "is up to date");
         assert!(code == expected && (said.contains(line) || said.contains(&repeated)), "{code}: {said}");
         self.blocked += 1;
-        let (body, key) = (block_body(self.blocked), self.blocked.to_string());
+        let body = block_body(self.blocked);
+        let key = self.blocked.to_string();
         let request = Request { method: "POST", path: "/blocks", key: &key, body: &body };
         wait_until("the block is accepted", || self.cluster.api(0).send(&request).unwrap().status == 201);
         wait_until("the other host has all blocks", || {

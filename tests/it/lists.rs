@@ -21,7 +21,8 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
     let run = |words: &[&str]| output_of(&mut cluster.palisade(DemoNamespace::Host1, words));
     let holds = |network: &str| DemoNamespace::HOSTS.map(|place| cluster.rules(place).contains(network));
 
-    let (lasting, short) = ("198.51.100.0/24", "203.0.113.0/24");
+    let lasting = "198.51.100.0/24";
+    let short = "203.0.113.0/24";
     let said = run(&["deny", lasting, "2001:db8:bad::/48", "--note", "noisy"]);
     assert!(said.contains("is dropped on every host"), "{said}");
     run(&["deny", short, "--for", "1h"]);

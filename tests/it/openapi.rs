@@ -50,7 +50,8 @@ fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Comm
     }
     let cluster = Cluster::start(1);
     fill(&cluster);
-    let (folder, client) = (Scratch::new("schemathesis"), cluster.api(0));
+    let folder = Scratch::new("schemathesis");
+    let client = cluster.api(0);
     let mut command = Command::new(program);
     command.args(["--config-file", configuration, "run", DOCUMENT, "--url", &client.url()]);
     command.args(["--checks", CHECKS, "--seed", "1"]);

@@ -236,7 +236,8 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
     route("delete");
 
     let said = |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
-    let (tls, port) = ("TLS is not seen at 10.77.0.20:5061", "not seen at 10.77.0.20:5160");
+    let tls = "TLS is not seen at 10.77.0.20:5061";
+    let port = "not seen at 10.77.0.20:5160";
     wait_until("another host names both ports", || {
         let status = said(DemoNamespace::Host3, "status");
         // Host 2 may have seen the same, and then shares the line.

@@ -33,10 +33,13 @@ pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
 
 /// The same with so many deadlines, for a condition that has to wait for the clock.
 pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> bool) {
-    let (deadline, longest) = (DEADLINE * deadlines, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
+    let deadline = DEADLINE * deadlines;
+    let longest = if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE };
     // The channel has no messages: the receive timeout serves as a pause.
     let (_sender, pause) = mpsc::channel::<()>();
-    let (start, mut waited, mut spent) = (Instant::now(), Duration::ZERO, time_of_programs());
+    let start = Instant::now();
+    let mut waited = Duration::ZERO;
+    let mut spent = time_of_programs();
     while !reached() {
         waited = start.elapsed();
         assert!(waited < deadline, "not reached in {deadline:?}: {what}");

@@ -194,7 +194,8 @@ fn the_tap_records_both_directions_under_documentation_addresses() {
     assert_eq!(packets.len() as u64, stats.sent + stats.answered);
     let attacker = Ipv4Addr::new(203, 0, 113, 66).octets();
     for (index, packet) in packets.iter().enumerate() {
-        let (source, port) = (&packet[12..16], u16::from_be_bytes([packet[20], packet[21]]));
+        let source = &packet[12..16];
+        let port = u16::from_be_bytes([packet[20], packet[21]]);
         let from_attacker = index % 2 == 0;
         assert_eq!(source == attacker, from_attacker, "packet {index}");
         assert_eq!(port == 5060, !from_attacker, "packet {index}");
@@ -230,12 +231,14 @@ fn probes_arrive_at_the_registrar_and_are_reported_on_request() {
 fn the_relay_forwards_both_directions_until_stopped() {
     let scratch = Scratch::new("relay");
     let path = scratch.path().join("console");
-    let (console, outside) =
-        (TcpListener::bind("127.0.0.1:0").unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
-    let (target, entrance) = (console.local_addr().unwrap(), outside.local_addr().unwrap());
+    let console = TcpListener::bind("127.0.0.1:0").unwrap();
+    let outside = TcpListener::bind("127.0.0.1:0").unwrap();
+    let target = console.local_addr().unwrap();
+    let entrance = outside.local_addr().unwrap();
     let stop = Stop::new();
     let inner = thread::spawn({
-        let (path, stop) = (path.clone(), stop.clone());
+        let path = path.clone();
+        let stop = stop.clone();
         move || relay::inner(&path, target, &stop).unwrap()
     });
     // The path exists a moment before the socket listens, which the kernel shows by this flag.
@@ -246,7 +249,8 @@ fn the_relay_forwards_both_directions_until_stopped() {
             .any(|line| line.ends_with(path.to_str().unwrap()) && line.contains(" 00010000 "))
     });
     let outer = thread::spawn({
-        let (path, stop) = (path.clone(), stop.clone());
+        let path = path.clone();
+        let stop = stop.clone();
         move || relay::outer(&outside, &path, &stop).unwrap()
     });
 
@@ -293,9 +297,12 @@ impl Registrar {
     /// Binds in the calling thread, so that the registrar is in that thread's namespace.
     pub(crate) fn start_at(listen: SocketAddr, options: RegistrarOptions, tap: Option<Tap>) -> Self {
         let server = Arc::new(RegistrarServer::bind(&[listen], options, tap).unwrap());
-        let (stop, reports) = (Stop::new(), Arc::new(Mutex::new(Vec::new())));
+        let stop = Stop::new();
+        let reports = Arc::new(Mutex::new(Vec::new()));
         let thread = thread::spawn({
-            let (server, stop, reports) = (Arc::clone(&server), stop.clone(), Arc::clone(&reports));
+            let server = Arc::clone(&server);
+            let stop = stop.clone();
+            let reports = Arc::clone(&reports);
             move || server.run(&stop, |line| reports.lock().unwrap().push(line)).unwrap()
         });
         let address = server.addresses().next().unwrap();
@@ -353,9 +360,11 @@ impl Office {
 
     fn calling(options: OfficeOptions, calls: Option<Calls>) -> Self {
         let office = office::Office::open(&options, calls).unwrap();
-        let (stop, latest) = (Stop::new(), Arc::new(Mutex::new(OfficeStats::default())));
+        let stop = Stop::new();
+        let latest = Arc::new(Mutex::new(OfficeStats::default()));
         let thread = thread::spawn({
-            let (stop, latest) = (stop.clone(), Arc::clone(&latest));
+            let stop = stop.clone();
+            let latest = Arc::clone(&latest);
             move || office.run(&stop, |stats| *latest.lock().unwrap() = stats).unwrap()
         });
         Self { stop, latest, thread }
@@ -419,7 +428,8 @@ pub(crate) fn free_address() -> SocketAddr {
 fn records(bytes: &[u8]) -> Vec<&[u8]> {
     let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().unwrap());
     assert_eq!((word(0), word(20)), (0xa1b2_c3d4, 101));
-    let (mut packets, mut at) = (Vec::new(), 24);
+    let mut packets = Vec::new();
+    let mut at = 24;
     while at < bytes.len() {
         let length = word(at + 8) as usize;
         packets.push(&bytes[at + 16..at + 16 + length]);

@@ -88,8 +88,9 @@ fn a_data_directory_of_format_6_opens_completely() {
 fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() {
     let folder = Scratch::new("upgrade");
     unpack("format-6.tar.gz", folder.path());
-    let (log, mut model, mut last) =
-        (LogView::open(&StdDisk, &folder.path().join("data")).unwrap(), Model::default(), None);
+    let log = LogView::open(&StdDisk, &folder.path().join("data")).unwrap();
+    let mut model = Model::default();
+    let mut last = None;
     for entry in log.entries(LogIndex::new(1)).map(Result::unwrap) {
         if let Some(envelope) = verify::decode(&entry).unwrap() {
             model.evolve(entry.index, last.insert(envelope));
@@ -105,14 +106,15 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() 
     let before = tasks(&model);
     assert_eq!(before, FORMAT_6_TASKS);
 
-    let (server, task) = (model.compute().servers().next().unwrap().clone(), TaskId::new([7; 16]));
+    let server = model.compute().servers().next().unwrap().clone();
+    let task = TaskId::new([7; 16]);
     let work = TaskKind::Move { to: PoolRef { host: HostId::new(2), ..server.place.clone() } };
     let steps = vec![Step::Snapshot, Step::Send, Step::Try, Step::Stop, Step::LastSnapshot];
     let mut fold = |event: Event| {
         let entry = last.as_mut().unwrap();
         entry.events.truncate(1);
-        (entry.events[0].event, entry.command) =
-            (event, CommandId::new([model.applied().get().to_le_bytes()[0]; 16]));
+        entry.events[0].event = event;
+        entry.command = CommandId::new([model.applied().get().to_le_bytes()[0]; 16]);
         model.evolve(model.applied().next(), entry);
         (model.compute().task(task).unwrap().step(), model.compute().server(server.id).unwrap().epoch)
     };

@@ -35,7 +35,8 @@ impl WebhookServer {
     /// A server at an address of the calling thread's namespace.
     pub(crate) fn start_at(address: &str) -> Self {
         let listener = TcpListener::bind((address, 0)).unwrap();
-        let (address, received) = (listener.local_addr().unwrap(), Arc::new(Mutex::new(Vec::new())));
+        let address = listener.local_addr().unwrap();
+        let received = Arc::new(Mutex::new(Vec::new()));
         let messages = Arc::clone(&received);
         thread::spawn(move || {
             for stream in listener.incoming() {

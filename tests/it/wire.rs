@@ -136,7 +136,8 @@ fn the_prober_finds_the_first_dropped_probe() {
 /// reports the numbers that arrived when it is stopped.
 pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arrived>; 2] {
     [DemoNamespace::Host2, DemoNamespace::Host3].map(|place| {
-        let (listen, stop) = (SocketAddr::new(place.ipv4().unwrap().into(), 5060), stop.clone());
+        let listen = SocketAddr::new(place.ipv4().unwrap().into(), 5060);
+        let stop = stop.clone();
         let (reported, listens) = mpsc::channel();
         let sink = thread_in(network, place, move || {
             let mut arrived = None;

@@ -96,7 +96,8 @@ impl WireCluster {
     /// Reads from a host's API, which costs far less than a command; `null` if the host refuses or
     /// does not respond.
     pub(crate) fn get(&self, place: DemoNamespace, path: &str) -> Value {
-        let (api, path) = (self.api(place), path.to_owned());
+        let api = self.api(place);
+        let path = path.to_owned();
         thread_in(&self.network, place, move || api.get(&path)).join().unwrap().unwrap_or_default()
     }
 

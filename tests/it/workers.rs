@@ -250,8 +250,10 @@ fn short_lived_workers_keep_only_their_rights() {
         ("selftest=lo", encode_state(&(no_ports, [0_u8; 16])), 0),
         ("survey", encode_state(&Vec::<u64>::new()), SYS_PTRACE_AND_DAC_READ_SEARCH),
     ] {
-        let (settings, (mut ours, mut theirs)) = (settings.unwrap(), UnixStream::pair().unwrap());
-        let (no_file, length) = ([0; 2], u32::try_from(settings.len()).unwrap().to_le_bytes());
+        let settings = settings.unwrap();
+        let (mut ours, mut theirs) = UnixStream::pair().unwrap();
+        let no_file = [0; 2];
+        let length = u32::try_from(settings.len()).unwrap().to_le_bytes();
         ours.write_all(&[&no_file[..], &length, &settings].concat()).unwrap();
         theirs.set_nonblocking(true).unwrap();
         while theirs.write(&[0; 4_096]).is_ok() {}

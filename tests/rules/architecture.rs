@@ -194,7 +194,8 @@ fn the_integration_tests_give_each_dependency_all_its_features() {
         let foreign = tree.lines().filter(|line| !line.is_empty() && !line.contains(" (/"));
         BTreeSet::from_iter(foreign.map(|line| line.trim_end_matches(" (*)").to_owned()))
     };
-    let (all, of_tests) = (with_features("--workspace"), with_features("--package cluster-tests"));
+    let all = with_features("--workspace");
+    let of_tests = with_features("--package cluster-tests");
     let lacking = Vec::from_iter(all.difference(&of_tests));
     assert!(lacking.is_empty(), "add to tests/Cargo.toml, or `make quick` compiles twice: {lacking:?}");
 }
@@ -206,7 +207,9 @@ fn circles_of_imports_are_found() {
         texts.iter().for_each(|(place, text)| modules.add(place, text));
         modules.circles()
     };
-    let (top, one, two) = (&["a"][..], &["a", "one"][..], &["a", "two"][..]);
+    let top = &["a"][..];
+    let one = &["a", "one"][..];
+    let two = &["a", "two"][..];
     let root = (top, "mod one;\nmod two;\nuse self::one::{self, One};");
     assert_eq!(circles(&[root, (one, "use super::two::{x::Y, Two};"), (two, "use std::fmt;")]), [""; 0]);
     for back in
@@ -222,7 +225,8 @@ fn circles_of_imports_are_found() {
         "// use super::one::One;\nconst TEXT: &str = r#\"super::one::f\"#;\nmod tests { use super::*; }";
     assert_eq!(circles(&[root, (one, "use super::two::Two;"), (two, text)]), [""; 0]);
     // No circle of files, but one of folders.
-    let (deep_one, deep_two) = (&["a", "one", "x"][..], &["a", "two", "x"][..]);
+    let deep_one = &["a", "one", "x"][..];
+    let deep_two = &["a", "two", "x"][..];
     let folders = [
         (top, ""),
         (one, "mod x;"),

@@ -150,7 +150,8 @@ fn task_pages_leave_versions_to_the_changelog() {
 
 #[test]
 fn the_threat_table_names_files_and_tests_that_exist() {
-    let (root, mut paths) = (workspace_root(), Vec::new());
+    let root = workspace_root();
+    let mut paths = Vec::new();
     files(&root, &["rs"], &mut paths);
     let source: String =
         paths.iter().map(|path| fs::read_to_string(path).expect("read a source file")).collect();

@@ -72,7 +72,8 @@ fn files_are_short_and_marks_have_references() {
 
 #[test]
 fn assertions_for_debug_builds_are_in_packages_that_have_them_on() {
-    let (root, mut paths) = (workspace_root(), Vec::new());
+    let root = workspace_root();
+    let mut paths = Vec::new();
     let profiles = fs::read_to_string(root.join("Cargo.toml")).expect("read Cargo.toml");
     files(&root, &["rs"], &mut paths);
     let read = |path: &Path| fs::read_to_string(path).expect("read a file of the project");
@@ -108,7 +109,8 @@ fn no_merge_conflict_is_left() {
 /// Names of planted defects behind their `#[cfg(bug = "name")]`, and a finding for each defect
 /// without it.
 fn planted(text: &str) -> (Vec<String>, Vec<Finding>) {
-    let (mut names, mut loose) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut loose = Vec::new();
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
     let call = concat!("planted", "::is_on(\"");
     for (at, line) in lines.iter().enumerate() {
@@ -131,7 +133,8 @@ fn planted_defects_are_gated_and_listed() {
     let root = workspace_root();
     let mut paths = Vec::new();
     files(&root, CODE, &mut paths);
-    let (mut found, mut problems) = (BTreeSet::new(), Vec::new());
+    let mut found = BTreeSet::new();
+    let mut problems = Vec::new();
     for path in paths.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "rs")) {
         let (names, loose) = planted(&fs::read_to_string(&path).expect("read a source file"));
         found.extend(names);

@@ -20,7 +20,8 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
         Outcome::Error => 5,
         Outcome::Denied => 6,
     };
-    let (version, millis) = (env!("CARGO_PKG_VERSION"), at.nanos() / 1_000_000);
+    let version = env!("CARGO_PKG_VERSION");
+    let millis = at.nanos() / 1_000_000;
     let mut line = format!(
         "CEF:0|Palisade|Palisade|{version}|{action}|{action}|{severity}|externalId={seq} rt={millis}"
     );

@@ -35,7 +35,8 @@ pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -
     };
     let sender: String = sender.chars().filter(char::is_ascii_graphic).take(MAX_HOSTNAME).collect();
     let sender = if sender.is_empty() { "-" } else { &sender };
-    let (priority, Record { at, action, .. }) = (FACILITY * 8 + severity, record);
+    let priority = FACILITY * 8 + severity;
+    let Record { at, action, .. } = record;
     let message = format!("<{priority}>1 {at} {sender} palisade - {action} - {text}");
     format!("{} {message}", message.len())
 }

@@ -138,7 +138,8 @@ mod tests {
 
     #[test]
     fn an_account_waits_however_it_is_typed() {
-        let (mut back_off, now) = (BackOff::default(), Instant::now());
+        let mut back_off = BackOff::default();
+        let now = Instant::now();
         let tries = ["ana@a.net", "ANA@a.net", " ana@a.net", "ana@A.net", "ben@a.net"];
         assert_eq!(
             tries.map(|typed| back_off.admit_account(typed, now).is_ok()),
@@ -150,7 +151,8 @@ mod tests {
 
     #[test]
     fn the_fourth_attempt_waits_and_each_further_one_longer() {
-        let (mut back_off, start) = (BackOff::default(), Instant::now());
+        let mut back_off = BackOff::default();
+        let start = Instant::now();
         for _ in 0..FREE_ATTEMPTS {
             assert_eq!(back_off.admit(address(1), start), Ok(()));
         }
@@ -166,7 +168,8 @@ mod tests {
 
     #[test]
     fn the_shared_allowance_does_not_delay_loopback() {
-        let (mut back_off, start) = (BackOff::default(), Instant::now());
+        let mut back_off = BackOff::default();
+        let start = Instant::now();
         for number in 0..u8::try_from(SHARED_ATTEMPTS).unwrap() {
             assert_eq!(back_off.admit(address(number), start), Ok(()));
         }
@@ -177,7 +180,8 @@ mod tests {
 
     #[test]
     fn addresses_of_one_ipv6_network_count_as_one() {
-        let (mut back_off, start) = (BackOff::default(), Instant::now());
+        let mut back_off = BackOff::default();
+        let start = Instant::now();
         for host in 0..3 {
             let address = IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, host]);
             assert_eq!(back_off.admit(address, start), Ok(()));
@@ -187,7 +191,8 @@ mod tests {
 
     #[test]
     fn the_table_of_addresses_is_bounded() {
-        let (mut back_off, mut now) = (BackOff::default(), Instant::now());
+        let mut back_off = BackOff::default();
+        let mut now = Instant::now();
         for number in 0..u32::try_from(MOST_ADDRESSES).unwrap() + 100 {
             now += REFILL;
             assert_eq!(back_off.admit(IpAddr::from(number.to_be_bytes()), now), Ok(()));

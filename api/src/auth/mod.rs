@@ -167,7 +167,8 @@ impl Auth {
 
     /// Counts an attempt of an address at an account, or says how long to wait.
     pub(crate) fn admit(&self, from: IpAddr, account: Option<&str>) -> Result<(), ApiError> {
-        let (mut back_off, now) = (lock(&self.back_off), Instant::now());
+        let mut back_off = lock(&self.back_off);
+        let now = Instant::now();
         back_off.admit(from, now).map_err(too_many)?;
         account.map_or(Ok(()), |account| back_off.admit_account(account, now)).map_err(too_many)
     }
@@ -185,7 +186,8 @@ impl Auth {
         customers: &[String],
         arrival: SignInOrigin,
     ) -> Result<OpenedSession, NoRandomness> {
-        let (SignInOrigin { address, host, at }, now) = (arrival, Instant::now());
+        let SignInOrigin { address, host, at } = arrival;
+        let now = Instant::now();
         let secret = random_text(&self.random)?;
         let key = SessionKey::of(&secret);
         let session =

@@ -73,7 +73,9 @@ impl Hasher {
 
 /// Refuses a new password without quoting it.
 pub(crate) fn check_length(password: &str) -> Result<(), ApiError> {
-    let (count, fewest, most) = (composed(password).chars().count(), CHARACTERS.start(), CHARACTERS.end());
+    let count = composed(password).chars().count();
+    let fewest = CHARACTERS.start();
+    let most = CHARACTERS.end();
     if CHARACTERS.contains(&count) {
         return Ok(());
     }
@@ -99,7 +101,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_password_that_was_stored_in_either_unicode_form_is_typed_in_either() {
-        let (hasher, forms) = (Hasher::default(), ["J\u{f6}rg", "Jo\u{308}rg"].map(str::to_owned));
+        let hasher = Hasher::default();
+        let forms = ["J\u{f6}rg", "Jo\u{308}rg"].map(str::to_owned);
         for typed_then in &forms {
             let stored = hasher.stored_form(typed_then.clone(), [7; 16]).await.unwrap();
             for typed_now in &forms {
@@ -111,7 +114,8 @@ mod tests {
 
     #[test]
     fn the_costs_are_those_of_stored_passwords() {
-        let (costs, mut expected) = (Params::new(19 * 1_024, 2, 1, None).unwrap(), Hash::default());
+        let costs = Params::new(19 * 1_024, 2, 1, None).unwrap();
+        let mut expected = Hash::default();
         let first = Argon2::new(Algorithm::Argon2id, Version::V0x13, costs);
         first.hash_password_into(b"word", &[7; 16], &mut expected).unwrap();
         assert_eq!(hash("word", &[7; 16]), Some(expected));

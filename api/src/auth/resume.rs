@@ -44,7 +44,8 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
 
 /// Takes over what the log says of these sessions.
 pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, this: HostId) {
-    let (clock, now) = (app.ports.reads.now(), app.clock());
+    let clock = app.ports.reads.now();
+    let now = app.clock();
     for id in ids {
         let views = app.ports.reads.views();
         let Some((began, used_at)) =

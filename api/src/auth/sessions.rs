@@ -83,7 +83,9 @@ pub(crate) struct LoginSession {
 impl LoginSession {
     /// A session that begins now.
     pub(crate) fn new(kind: CredentialKind, record: SignedIn, now: Instant) -> Self {
-        let (expires_at, idle_deadline, reported) = (now + LONGEST, now + LONGEST_IDLE, record.at);
+        let expires_at = now + LONGEST;
+        let idle_deadline = now + LONGEST_IDLE;
+        let reported = record.at;
         Self { kind, record, expires_at, idle_deadline, reported, source: None, customer: None }
     }
 
@@ -138,7 +140,8 @@ impl Sessions {
         let id = logged.record.session;
         if let Some(known) = self.by_id.get_mut(&id) {
             if known.reported < logged.reported {
-                (known.reported, known.idle_deadline) = (logged.reported, known.idle_deadline.max(logged.idle_deadline));
+                known.reported = logged.reported;
+                known.idle_deadline = known.idle_deadline.max(logged.idle_deadline);
             }
             return;
         }

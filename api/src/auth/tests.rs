@@ -30,10 +30,8 @@ async fn no_password_works_unless_one_is_pending() {
 async fn a_password_has_a_hundred_and_twenty_five_bits_in_five_groups() {
     let random = random();
     let passwords = OneTimePasswords::new(&random).unwrap();
-    let (one, two) = (
-        passwords.issue(&random, Instant::now()).unwrap(),
-        passwords.issue(&random, Instant::now()).unwrap(),
-    );
+    let one = passwords.issue(&random, Instant::now()).unwrap();
+    let two = passwords.issue(&random, Instant::now()).unwrap();
     assert_ne!(one, two);
     assert_eq!(one.split('-').map(str::len).collect::<Vec<_>>(), [5; 5]);
     assert!(passwords.spend(two, Instant::now()).await.unwrap());
@@ -60,7 +58,8 @@ fn without_random_bytes_there_is_no_password() {
 
 #[tokio::test]
 async fn a_password_ends_after_fifteen_minutes_or_eight_newer_ones() {
-    let (random, start) = (random(), Instant::now());
+    let random = random();
+    let start = Instant::now();
     let passwords = OneTimePasswords::new(&random).unwrap();
     let issued: Vec<_> = (0..=MOST_PENDING).map(|_| passwords.issue(&random, start).unwrap()).collect();
     let last_second = start + VALID_FOR - Duration::from_secs(1);

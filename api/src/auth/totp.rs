@@ -39,7 +39,8 @@ pub(crate) fn uri(seed: &Seed, email: &str) -> String {
 
 /// The step of a code: that of now, or one beside it.
 pub(crate) fn step_of(seed: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
-    let (typed, step) = (normalised(typed), totp_step(now));
+    let typed = normalised(typed);
+    let step = totp_step(now);
     let is_it =
         |step: &u64| code(seed, *step).is_some_and(|code| code.as_bytes().ct_eq(typed.as_bytes()).into());
     (step.saturating_sub(1)..=step + 1).rfind(is_it)

@@ -45,7 +45,8 @@ pub(crate) fn backtested(
 
 fn source((registered, found): &(Option<bool>, Difference)) -> BacktestedSource {
     let Difference { source, change, was, would } = found;
-    let (was, would) = (was.map(penalty), would.map(penalty));
+    let was = was.map(penalty);
+    let would = would.map(penalty);
     BacktestedSource {
         source: address_text(*source),
         change: change.name().into(),

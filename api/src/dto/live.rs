@@ -52,7 +52,8 @@ pub(crate) fn messages<'a>(
 ) -> impl Iterator<Item = (Position, Message)> + 'a {
     (0..).zip(&envelope.events).filter_map(move |(ordinal, recorded)| {
         let entry = Entry { index, envelope };
-        let (position, host) = (Position { index, ordinal }, envelope.origin.host);
+        let position = Position { index, ordinal };
+        let host = envelope.origin.host;
         let times = (envelope.accepted_at, recorded.observed_at);
         let message = match &recorded.event {
             Event::Attack(AttackEvent::Observed(event)) => {

@@ -22,7 +22,8 @@ pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, Api
 
 /// The same for a list whose pages may have this many rows.
 pub(crate) fn parse_up_to(most: usize, page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
-    let (page, per) = (page.unwrap_or(1), per.unwrap_or(USUAL_PER_PAGE));
+    let page = page.unwrap_or(1);
+    let per = per.unwrap_or(USUAL_PER_PAGE);
     if page == 0 {
         return Err(ApiError::invalid_parameter("page", "pages count from 1"));
     }

@@ -108,9 +108,13 @@ const GAUGES: &[Gauge] = &[
 ];
 
 pub(super) fn exposition(app: &App) -> String {
-    let (reads, mut to) = (&app.ports.reads, Exposition::default());
-    let (this, now, latest) = (reads.cluster().this, reads.now(), app.ports.resource_metrics.latest());
-    let (health, views) = ([(this, app.ports.health.own_report())], reads.views());
+    let reads = &app.ports.reads;
+    let mut to = Exposition::default();
+    let this = reads.cluster().this;
+    let now = reads.now();
+    let latest = app.ports.resource_metrics.latest();
+    let health = [(this, app.ports.health.own_report())];
+    let views = reads.views();
     let shown = ComputeView { health: &health, ..ComputeView::new(&views, now) };
     let age = |taken_at: Timestamp| now.since(taken_at).as_secs();
     let own = Vec::from_iter(views.compute.servers().filter(|server| server.place.host == this).map(|server| {

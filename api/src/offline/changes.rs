@@ -89,7 +89,9 @@ pub fn changes(
 }
 
 fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
-    let (mut before, mut added, mut changed) = (by_key(before, key), Vec::new(), Vec::new());
+    let mut before = by_key(before, key);
+    let mut added = Vec::new();
+    let mut changed = Vec::new();
     for (name, item) in by_key(after, key) {
         match before.remove(&name) {
             None => added.push(item),

@@ -21,8 +21,10 @@ struct RunOfJob<'a> {
 
 /// See [`super::view`].
 pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
-    let (shown, rights) = (ComputeView { is_past: true, ..ComputeView::new(views, now) }, Rights::all());
-    let (compute, accounts) = (&views.compute, &views.accounts);
+    let shown = ComputeView { is_past: true, ..ComputeView::new(views, now) };
+    let rights = Rights::all();
+    let compute = &views.compute;
+    let accounts = &views.accounts;
     Some(match name {
         "servers" => list(compute.servers().map(|server| shown.server(server))),
         "tasks" => list(compute.tasks().map(|task| shown.task(task))),

@@ -53,7 +53,8 @@ fn is_command(line: &str) -> bool {
 }
 
 fn lost(released: &str, document: &Value) -> Vec<String> {
-    let (kept, mut lost) = (inventory(document), Vec::new());
+    let kept = inventory(document);
+    let mut lost = Vec::new();
     for (name, words) in
         released.lines().filter(|line| !is_command(line)).map(|line| line.split_once('\t').unwrap())
     {

@@ -70,7 +70,8 @@ fn is_about(alert: &Alert, host: HostId) -> bool {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { all, ended, kind, host, server, page, per } = call.query()?;
-    let (page, rights) = (page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?, call.rights()?);
+    let page = page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?;
+    let rights = call.rights()?;
     if server.split(',').nth(page::MOST_PER_PAGE).is_some() {
         return Err(ApiError::invalid_parameter(
             "vps",
@@ -80,9 +81,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     (!kind.is_empty()).then(|| check_kind("kind", &kind)).transpose()?;
     let host =
         (!host.is_empty()).then(|| find_host(&call.app, "host", &host)).transpose().map_err(as_parameter)?;
-    let (cluster, background_tasks, now) = (context.cluster(), call.app.ports.reads.background_tasks(), context.now());
+    let cluster = context.cluster();
+    let background_tasks = call.app.ports.reads.background_tasks();
+    let now = context.now();
     context.json(&context.view(|views| {
-        let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &server));
+        let shown = ComputeView::new(views, now);
+        let servers = named_servers(views, rights, &server);
         let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
         let is_narrow = servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {
@@ -138,12 +142,16 @@ async fn dismiss(call: Call) -> Result<Response, ApiError> {
 
 /// The id and the kind of the open or ended alert that the path names.
 fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
-    let (reads, typed, rights) = (&call.app.ports.reads, call.path_value("alert"), call.rights()?);
-    let (cluster, background_tasks, now) = (reads.cluster(), reads.background_tasks(), reads.now());
+    let reads = &call.app.ports.reads;
+    let typed = call.path_value("alert");
+    let rights = call.rights()?;
+    let cluster = reads.cluster();
+    let background_tasks = reads.background_tasks();
+    let now = reads.now();
     let mut found = {
         let views = reads.views();
-        let (shown, open) =
-            (ComputeView::new(&views, now), alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now));
+        let shown = ComputeView::new(&views, now);
+        let open = alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now);
         let all = open.iter().chain(views.mail.alerts.ended().map(|(alert, _)| alert));
         let named = all.filter(|alert| MIN_ID_PREFIX_LENGTH <= typed.len() && alert.id.starts_with(typed));
         let seen = named.filter(|alert| shown.sees_alert(alert, None, rights));

@@ -49,8 +49,10 @@ struct Query {
 async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { q, page, per } = call.query()?;
-    let (rights, now, page, part) =
-        (call.rights()?, context.now(), page::parse(page, per)?, q.to_lowercase());
+    let rights = call.rights()?;
+    let now = context.now();
+    let page = page::parse(page, per)?;
+    let part = q.to_lowercase();
     let owner = match (context.past(), call.path_value("user")) {
         (Some(views), name) if !name.is_empty() => Some(call.user_in(&views.accounts, name)?),
         _ => owner.map(|find| find(&call)).transpose()?,
@@ -78,9 +80,11 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     call.rights()?.require_person()?;
     let owner = owner(&call)?;
     let posted: PostApiToken = call.json().await?;
-    let (write, ports) = (call.write()?, &call.app.ports);
+    let write = call.write()?;
+    let ports = &call.app.ports;
     let (id, token) = api_token::generate_token(write.id, &ports.random)?;
-    let (hash, restrictions) = (api_token::hash(&token), dto::api_token::restrictions(&posted, ports.reads.now())?);
+    let hash = api_token::hash(&token);
+    let restrictions = dto::api_token::restrictions(&posted, ports.reads.now())?;
     let name = posted.name.trim().to_owned();
     let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, restrictions };
     let index = write.submit(ports, CommandBody::account(created)).await.map_err(with_limit)?;

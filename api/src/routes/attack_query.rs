@@ -51,13 +51,15 @@ impl AttackQuery {
     pub(super) async fn take(context: &ReadContext, call: &mut Call) -> Result<Self, ApiError> {
         let is_ours = |pair: &&str| NAMES.contains(&pair.split('=').next().unwrap_or_default());
         let (ours, rest): (Vec<&str>, Vec<&str>) = call.request.query.split('&').partition(is_ours);
-        let (ours, rest) = (ours.join("&"), rest.join("&"));
+        let ours = ours.join("&");
+        let rest = rest.join("&");
         call.request.query = rest;
         let asked: Parameters = serde_urlencoded::from_str(&ours).map_err(|error| {
             ApiError::new(Code::InvalidParameter, format!("the query cannot be read: {error}"))
         })?;
         context.catch_up(asked.as_of.map(LogIndex::new)).await?;
-        let (cluster, now) = (context.cluster(), context.now());
+        let cluster = context.cluster();
+        let now = context.now();
         let rights = call.rights()?;
         let is_own = |name: &str| rights.reaches(name);
         let (attacks, (endpoints, systems, then), applied) = context.view(|views| {
@@ -82,7 +84,8 @@ impl AttackQuery {
         &self,
         question: impl FnOnce(&AttackLog, &AttackFilter) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
-        let (attacks, filter) = (self.attacks.clone(), self.filter.clone());
+        let attacks = self.attacks.clone();
+        let filter = self.filter.clone();
         let answer = tokio::task::spawn_blocking(move || question(&attacks, &filter)).await;
         answer.map_err(|_| ApiError::new(Code::Internal, "the attack log could not be searched"))
     }
@@ -100,7 +103,8 @@ fn filter(
     now: Timestamp,
 ) -> Result<AttackFilter, ApiError> {
     let Parameters { q, attack, since, until, as_of: _ } = asked;
-    let (since, until) = (time("since", since.as_deref())?, time("until", until.as_deref())?);
+    let since = time("since", since.as_deref())?;
+    let until = time("until", until.as_deref())?;
     let mut filter = AttackFilter::kept_at(now).within(since, until);
     if let Some(kind) = page::parse_attack_kind(attack.as_deref())? {
         filter = filter.of_kind(kind);

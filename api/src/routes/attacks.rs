@@ -39,7 +39,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = AttackQuery::context(&mut call).await?;
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let Query { sort, page, per } = call.query()?;
-    let (page, order) = (page::parse(page, per)?, order(sort.as_deref())?);
+    let page = page::parse(page, per)?;
+    let order = order(sort.as_deref())?;
     let search = attacks.ask(move |log, filter| (log.find(filter, order, page), log.count(filter)));
     let (rows, total) = search.await?;
     context.json(
@@ -97,7 +98,8 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterator<Item = String> {
-    let (mut attacks, mut is_begun) = (attacks.peekable(), false);
+    let mut attacks = attacks.peekable();
+    let mut is_begun = false;
     std::iter::from_fn(move || {
         let mut text = String::new();
         if !is_begun {

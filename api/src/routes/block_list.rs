@@ -95,7 +95,8 @@ impl BlockFilter {
 
     /// Searches all rows. The read models are free for new entries between the pieces.
     fn search(&self, context: &ReadContext, as_of: LogIndex) -> BlockSearch {
-        let (query, now) = (self.query(as_of, Page::ALL), context.now());
+        let query = self.query(as_of, Page::ALL);
+        let now = context.now();
         let mut search = BlockSearch::default();
         while context.view(|views| views.denylist.search(&query, &mut search, now)) {}
         if self.country.is_some() {
@@ -125,7 +126,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let page = page::parse(asked.page, asked.per)?;
     let wanted = BlockFilter::parse(&asked)?;
     context.catch_up(asked.as_of.map(LogIndex::new)).await?;
-    let (cluster, now) = (context.cluster(), context.now());
+    let cluster = context.cluster();
+    let now = context.now();
     let as_of = asked.as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
     let show = |views: &ReadModels, found: &Found<BlockKey>| {
         let around = BlockContext { threshold: views.settings.current().block_threshold, view: &cluster };
@@ -167,7 +169,8 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let count = move |context: &ReadContext| count(context, as_of);
     let question = as_of.to_string();
     let counts = context.search_for(COUNTED_FOR, |app| &app.searches.countries, question, count).await?;
-    let (now, rows) = (context.now(), (counts.to_vec(), page));
+    let now = context.now();
+    let rows = (counts.to_vec(), page);
     context.json(&context.view(|views| call.pages.page(views, now, rows, |country| country.country.clone())))
 }
 

@@ -148,7 +148,8 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         Tail::Entries { entries, upto: _ } => entries.into_iter().next().map(|(_, envelope)| envelope),
         // The request was repeated long after the entry.
         Tail::TooOld => {
-            let (since, order) = (Some(IndexOrTime::Index(index)), SortOrder::Ascending);
+            let since = Some(IndexOrTime::Index(index));
+            let order = SortOrder::Ascending;
             let filter = EntryFilter::default();
             let query = EntryQuery { since, until: since, at: None, order, most: 1, filter };
             let found = reads.entries(query).await.map_err(past::problem)?;
@@ -189,7 +190,8 @@ mod tests {
     fn blocking_your_own_address_needs_confirmation() {
         let own = IpAddr::from([192, 0, 2, 7]);
         let item = |address: &str, confirm| {
-            let (address, note) = (address.to_owned(), String::new());
+            let address = address.to_owned();
+            let note = String::new();
             block_item("", PostBlock { address, seconds: None, note, confirm }, Some(own), |_| None)
         };
         assert_eq!(item("::ffff:192.0.2.7", false).unwrap_err().code(), "would_lock_out");

@@ -107,7 +107,8 @@ impl Call {
 
     /// Takes one of the caller's places for streams.
     pub(super) fn stream_slot(&self) -> Result<StreamSlot, ApiError> {
-        let (credential, rights) = (self.caller()?.verified_credential.credential, self.rights()?);
+        let credential = self.caller()?.verified_credential.credential;
+        let rights = self.rights()?;
         let owner = match rights.user {
             Some(user) => StreamOwner::User(user, rights.rate_limited_customers()),
             None if credential.kind == CredentialKind::LocalToken => StreamOwner::CommandLine,
@@ -257,13 +258,15 @@ impl Call {
 
     /// Notes the hash of a file that the handler has read from the body.
     pub(super) fn set_body_hash(&mut self, hash: [u8; 32]) {
-        (self.body, self.is_body_secret) = (Bytes::copy_from_slice(&hash), false);
+        self.body = Bytes::copy_from_slice(&hash);
+        self.is_body_secret = false;
     }
 
     /// The identity of this request as a write. Call it after the body was read.
     pub(super) fn write(&self) -> Result<IdempotentWrite, ApiError> {
         let Request { method, path, query, headers, .. } = &self.request;
-        let (caller, method) = (&self.caller()?.name, method.as_str());
+        let caller = &self.caller()?.name;
+        let method = method.as_str();
         let request = [caller.as_bytes(), method.as_bytes(), path.as_bytes(), query.as_bytes(), &self.body];
         let write = IdempotentWrite::new(headers, &self.app.keys, self.audit_caller()?, request)?;
         if self.is_body_secret { Ok(write.unchecked()) } else { write.checked() }
@@ -275,7 +278,8 @@ impl Call {
         command: CommandBody,
     ) -> impl Future<Output = Result<LogIndex, ApiError>> + Send + use<> {
         // The future must not hold the request, whose body cannot be shared between threads.
-        let (app, write) = (Arc::clone(&self.app), self.write());
+        let app = Arc::clone(&self.app);
+        let write = self.write();
         async move { write?.submit(&app.ports, command).await }
     }
 }

@@ -217,14 +217,17 @@ impl Call {
 
     /// Submits a command, and returns the ids of the task that it has started and of its server.
     async fn start_task(self, command: ComputeCommand) -> Result<StartedTask, ApiError> {
-        let (write, app, within) = (self.write()?, std::sync::Arc::clone(&self.app), self.wait());
+        let write = self.write()?;
+        let app = std::sync::Arc::clone(&self.app);
+        let within = self.wait();
         let started = start_task(&app, &write, command).await?;
         Ok(await_task(&app, started, within).await)
     }
 
     /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
     async fn submit_power(self, server: ServerId, command: ComputeCommand) -> Result<Response, ApiError> {
-        let (app, within) = (std::sync::Arc::clone(&self.app), self.wait());
+        let app = std::sync::Arc::clone(&self.app);
+        let within = self.wait();
         let index = self.submit(CommandBody::compute(command)).await?;
         let is_done = |views: &ReadModels| views.compute.server(server).is_none_or(|server| is_settled(views, server));
         super::waiting::until(&app, within, is_done).await;
@@ -283,7 +286,8 @@ async fn start_task(
 fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
     let views = app.ports.reads.views();
     let task_record = views.compute.tasks().find(|task| task.command == write.id);
-    let (task, server) = (task_record.map(|task| task.id.to_string()), task_record.and_then(Task::server).map(|id| id.to_string()));
+    let task = task_record.map(|task| task.id.to_string());
+    let server = task_record.and_then(Task::server).map(|id| id.to_string());
     let is_new = |task: &&Task| {
         matches!(task.work, log_format::event::TaskKind::Restore { .. } | log_format::event::TaskKind::Import)
     };

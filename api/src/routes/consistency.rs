@@ -68,7 +68,8 @@ pub(super) async fn wait(app: &App, request: &mut Request) -> Result<Option<Inde
 
 /// Splits the shared parameters from the endpoint's own.
 fn take(query: &str) -> Result<(Freshness, String), ApiError> {
-    let (mut asked, mut rest) = (Freshness::default(), Vec::new());
+    let mut asked = Freshness::default();
+    let mut rest = Vec::new();
     for pair in query.split('&') {
         match pair.split_once('=') {
             Some(("min_index", value)) => {

@@ -76,7 +76,9 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { q, state, only, sort, health, page, per } = call.query()?;
-    let (rights, page, search) = (call.rights()?, page::parse_or_all(page, per)?, NameSearch::new(&q));
+    let rights = call.rights()?;
+    let page = page::parse_or_all(page, per)?;
+    let search = NameSearch::new(&q);
     let is_sorted = sort.is_some();
     let ((sorts_by_health, sort), order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;

@@ -133,7 +133,8 @@ fn describe(route: &Route, request: &Request) -> HttpRequest {
 
 /// The note of a request without the request itself and its outcome. Also notes the use of a token.
 fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, audit_request: &HttpRequest) -> RequestNoted {
-    let (at, address) = (app.ports.reads.now(), request.address());
+    let at = app.ports.reads.now();
+    let address = request.address();
     let token = caller.and_then(|caller| caller.rights.token);
     if let Some(token) = token {
         let word = audit_request.user_agent.as_bytes().iter().copied().take_while(|byte| !b"/ ".contains(byte));
@@ -155,11 +156,14 @@ fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, audit_re
 
 /// Writes a line into this host's own log.
 fn trace(row: &Route, request_id: &str, caller: Option<&str>, note: &RequestNoted, code: &str) {
-    let (method, route, from) = (row.method.as_str(), row.path, note.address);
+    let method = row.method.as_str();
+    let route = row.path;
+    let from = note.address;
     // A stranger can repeat other refusals without limit, and would fill the disk with them.
     let is_bounded =
         caller.is_some() || ["", Code::WrongPassword.text(), Code::WrongFactor.text()].contains(&code);
-    let (caller, outcome) = (caller.unwrap_or("anonymous"), if code.is_empty() { "accepted" } else { code });
+    let caller = caller.unwrap_or("anonymous");
+    let outcome = if code.is_empty() { "accepted" } else { code };
     match row.audit {
         Audit::Nothing => tracing::trace!(%request_id, method, route, caller, outcome, "read"),
         Audit::HostLog if is_bounded => {

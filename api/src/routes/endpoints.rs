@@ -52,10 +52,12 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let Query { q, external, sort, page, per, as_of } = call.query()?;
-    let (page, text) = (page::parse(page, per)?, q.as_deref().and_then(TextFilter::new));
+    let page = page::parse(page, per)?;
+    let text = q.as_deref().and_then(TextFilter::new);
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     context.catch_up(as_of.map(LogIndex::new)).await?;
-    let (now, is_present) = (context.now(), context.past().is_none());
+    let now = context.now();
+    let is_present = context.past().is_none();
     let health = fetch_health(&call.app, |_| is_present).await;
     context.json(&context.view(|views| {
         let as_of = as_of.map_or_else(|| views.applied(), LogIndex::new);
@@ -95,7 +97,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 async fn name(mut call: Call) -> Result<Response, ApiError> {
     let network = parse_network("network", call.path_value("network"))?;
     let PutEndpoint { name, customer } = call.json().await?;
-    let (name, customer) = (text("name", name.trim())?, text("customer", customer.trim())?);
+    let name = text("name", name.trim())?;
+    let customer = text("customer", customer.trim())?;
     let named = EndpointNamed { network, name, customer, by: call.actor()? };
     respond::written(StatusCode::OK, call.submit(CommandBody::NameEndpoint(named)).await?)
 }

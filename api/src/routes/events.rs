@@ -112,7 +112,8 @@ struct Query {
 async fn open(mut call: Call) -> Result<Response, ApiError> {
     let filter = entry_filter::take(&mut call)?;
     let Query { topics } = call.query()?;
-    let (app, mut topics) = (Arc::clone(&call.app), parse_topics(topics.as_deref())?);
+    let app = Arc::clone(&call.app);
+    let mut topics = parse_topics(topics.as_deref())?;
     if let Err(refusal) = call.rights()?.require(Privilege::SipRead) {
         topics.retain(|topic| *topic == Topic::Entry);
         topics.first().ok_or(refusal)?;
@@ -120,7 +121,8 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
     if topics == BTreeSet::from([Topic::Entry]) {
         call.rights()?.require_in_own(Privilege::LogRead)?;
     }
-    let (verified_credential, slot) = (call.verified_credential()?, call.stream_slot()?);
+    let verified_credential = call.verified_credential()?;
+    let slot = call.stream_slot()?;
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
     let stream = EventStream {
         verified_credential,
@@ -298,8 +300,9 @@ impl EventStream {
 
     /// Sends some entries that only the disk still has; returns the last one that was read.
     async fn send_stored(&self, after: LogIndex) -> Result<LogIndex, Ended> {
-        let (since, order, filter) =
-            (Some(IndexOrTime::Index(after.next())), SortOrder::Ascending, self.filter.clone());
+        let since = Some(IndexOrTime::Index(after.next()));
+        let order = SortOrder::Ascending;
+        let filter = self.filter.clone();
         let query = EntryQuery { since, until: None, at: None, order, most: STORED_AT_ONCE, filter };
         let found = self.app.ports.reads.entries(query).await.map_err(|_| Ended)?;
         let rights = self.check_rights()?;
@@ -320,7 +323,8 @@ impl EventStream {
             return Ok(());
         }
         *seen = Some(view.clone());
-        let (as_of, now) = (view.applied, self.app.ports.reads.now());
+        let as_of = view.applied;
+        let now = self.app.ports.reads.now();
         let hosts = host::hosts(view, ComputeView::new(&self.app.ports.reads.views(), now));
         let list = List::whole(hosts, as_of, now);
         self.send(message(Topic::Hosts.name(), &list)).await

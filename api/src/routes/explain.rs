@@ -42,8 +42,11 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         return context.json(&offline::explain(views, (address, port), now));
     }
     let reads = &call.app.ports.reads;
-    let (cluster, named, spared) = (reads.cluster(), reads.feeds_listing(address), reads.exemption_of(address));
-    let (here, rights) = (local_facts(&call.app, address), call.rights()?);
+    let cluster = reads.cluster();
+    let named = reads.feeds_listing(address);
+    let spared = reads.exemption_of(address);
+    let here = local_facts(&call.app, address);
+    let rights = call.rights()?;
     let explained = context.view(|views| {
         let settings = views.settings.current();
         let deciding = views.customers_deciding(address, now).filter(|name| rights.reaches(name));
@@ -64,8 +67,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// What only this host knows of an address.
 pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
     let reads = &app.ports.reads;
-    let (this, named) = (reads.cluster().this, reads.feeds_listing(address));
-    let (country, opened, is_known_source) =
-        (reads.country_of(address), reads.panic_opened(), reads.has_registered(address));
+    let this = reads.cluster().this;
+    let named = reads.feeds_listing(address);
+    let country = reads.country_of(address);
+    let opened = reads.panic_opened();
+    let is_known_source = reads.has_registered(address);
     LocalFacts { country, is_known_source, opened, ..crate::ports::local_facts(&reads.views(), this, &named) }
 }

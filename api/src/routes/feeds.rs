@@ -77,7 +77,8 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
 
 /// Fetches a feed at once, and accepts the file even if its size changed suspiciously.
 async fn refresh(call: Call) -> Result<Response, ApiError> {
-    let (feed, by) = (text("feed", call.path_value("feed"))?, call.actor()?);
+    let feed = text("feed", call.path_value("feed"))?;
+    let by = call.actor()?;
     let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
     let held = held.ok_or_else(|| {
         let advice = format!("this cluster follows no feed '{}'; GET /feeds lists them", feed.visible());
@@ -88,7 +89,9 @@ async fn refresh(call: Call) -> Result<Response, ApiError> {
             format!("the server of '{}' asks to wait until {until}; it is asked then", feed.visible());
         return Err(ApiError::new(Code::Refused, advice));
     }
-    let (url, lasts_seconds, mode) = (held.url, held.lasts.as_secs(), held.mode);
+    let url = held.url;
+    let lasts_seconds = held.lasts.as_secs();
+    let mode = held.mode;
     let subscribed = FeedSubscribed { feed, url, lasts_seconds, mode, by };
     let index = call.submit(CommandBody::Feed(FeedEvent::Subscribed(subscribed))).await?;
     respond::written(StatusCode::OK, index)

@@ -40,7 +40,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 
 /// The body is the file.
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
-    let (app, on_suspicious_database) = (Arc::clone(&call.app), on_suspicious_database(&call)?);
+    let app = Arc::clone(&call.app);
+    let on_suspicious_database = on_suspicious_database(&call)?;
     let _alone = acquire_import_permit(&app)?;
     let body = &mut call.request.body;
     body.expect_file(&app.limits);
@@ -57,7 +58,8 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
 
 /// Downloads it from the URL of the host's configuration.
 async fn fetch(call: Call) -> Result<Response, ApiError> {
-    let (app, on_suspicious_database) = (Arc::clone(&call.app), on_suspicious_database(&call)?);
+    let app = Arc::clone(&call.app);
+    let on_suspicious_database = on_suspicious_database(&call)?;
     let _alone = acquire_import_permit(&app)?;
     choose(call, GeoSource::Configured, on_suspicious_database).await
 }
@@ -76,7 +78,8 @@ fn on_suspicious_database(call: &Call) -> Result<OnSuspiciousDatabase, ApiError>
 }
 
 async fn choose(call: Call, source: GeoSource, on_suspicious_database: OnSuspiciousDatabase) -> Result<Response, ApiError> {
-    let (write, by) = (call.write()?, call.actor()?);
+    let write = call.write()?;
+    let by = call.actor()?;
     let ports = &call.app.ports;
     let prepared = ports.submit.prepare_geo_database(source, on_suspicious_database).await;
     let prepared = prepared.map_err(|refusal| ApiError::rejected(&refusal))?;

@@ -31,7 +31,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let is_member = |host| views.hosts.get(host).is_some_and(|row| row.state != HostState::Removed);
         view.hosts.retain(|host| is_member(host.id));
     }
-    let (applied, now) = (view.applied, context.now());
+    let applied = view.applied;
+    let now = context.now();
     let hosts = context.view(|views| host::hosts(view, ComputeView::new(views, now)));
     context.json(&List::whole(hosts, applied, now))
 }
@@ -40,7 +41,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
     let host = parse_host("host", call.path_value("host"))?;
     let PutHostMode { mode, note } = call.json().await?;
-    let (mode, note, by) = (parse_mode(mode.as_str())?, text("note", &note)?, call.actor()?);
+    let mode = parse_mode(mode.as_str())?;
+    let note = text("note", &note)?;
+    let by = call.actor()?;
     let order = HostModeSet { host, mode, by, note };
     let index = call.submit(CommandBody::SetHostMode(order)).await?;
     respond::written(StatusCode::OK, index)
@@ -65,7 +68,8 @@ async fn cluster(mut call: Call) -> Result<Response, ApiError> {
         })?),
         Some(false) | None => None,
     };
-    let (view, now) = (reads.cluster(), context.now());
+    let view = reads.cluster();
+    let now = context.now();
     context.json(&Cluster {
         cluster_id: view.cluster.to_string(),
         leader: view.leader.map(|leader| leader.to_string()),

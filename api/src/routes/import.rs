@@ -59,7 +59,8 @@ struct ImportQuery {
 async fn import(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
     let ImportQuery { dry_run, confirm, doubtful, set, plain } = call.query()?;
-    let (app, remote) = (Arc::clone(&call.app), call.request.address());
+    let app = Arc::clone(&call.app);
+    let remote = call.request.address();
     let Ok(_alone) = app.importing.try_acquire() else {
         let advice = "this host is importing another file; try again when that is done";
         return Err(ApiError::new(Code::Busy, advice).retry_soon());
@@ -145,7 +146,8 @@ struct ImportPlan {
 
 /// Counts what an import would do with every entry.
 async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, ApiError> {
-    let (list, mut compared) = (file.list, ImportPlan { answer: file.answer.clone(), blocks_caller: false });
+    let list = file.list;
+    let mut compared = ImportPlan { answer: file.answer.clone(), blocks_caller: false };
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
         count(&mut compared, batch, &*app.ports.reads.views(), list, remote, now);
@@ -276,7 +278,8 @@ fn chunks(
     list: AddressList,
     format: Format,
 ) -> impl Iterator<Item = String> + Send + Sync + 'static {
-    let (mut last, mut is_over) = (None, false);
+    let mut last = None;
+    let mut is_over = false;
     std::iter::from_fn(move || {
         if is_over {
             return None;
@@ -287,7 +290,8 @@ fn chunks(
         context.view(|views| {
             for row in views.denylist.listed_after(list, last, now).take(ROWS_AT_ONCE) {
                 list_file::write_line(format, &row, &mut text);
-                (last, count) = (Some(row.network), count + 1);
+                last = Some(row.network);
+                count = count + 1;
             }
         });
         is_over = count < ROWS_AT_ONCE;

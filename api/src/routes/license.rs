@@ -77,7 +77,8 @@ async fn apply(call: Call, file: LicenseFile, InstallOptions { key, force }: Ins
     let wanted = event::LicenseApplied { terms, file: file.to_string(), forced: force, by: call.actor()? };
     let index = call.submit(command(wanted)).await?;
     let reads = &call.app.ports.reads;
-    let (now, this) = (reads.now(), reads.cluster().this);
+    let now = reads.now();
+    let this = reads.cluster().this;
     let views = reads.views();
     let applied = LicenseApplied {
         licensing: licensing(&views, now),

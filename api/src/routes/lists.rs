@@ -116,7 +116,8 @@ async fn keep_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
 
 /// An entry that is there already is not written again.
 async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let (list, network) = (parse_list(&call)?, parse_network("network", call.path_value("network"))?);
+    let list = parse_list(&call)?;
+    let network = parse_network("network", call.path_value("network"))?;
     let put: PutListed = call.json().await?;
     let item = put_item(&put, network)?;
     let reads = &call.app.ports.reads;
@@ -155,7 +156,8 @@ struct RemoveQuery {
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     let RemoveQuery { confirm } = call.query()?;
-    let (list, network) = (parse_list(&call)?, parse_network("network", call.path_value("network"))?);
+    let list = parse_list(&call)?;
+    let network = parse_network("network", call.path_value("network"))?;
     if !confirm && list == AddressList::Allow {
         check_lock_out(&call.app, call.request.address(), list, &[network])?;
     }

@@ -39,7 +39,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let page = page::parse(None, per)?;
     let ((), order) = page::parse_sort(sort.as_deref(), "-index", &[("index", ())])?;
     let position = |name, text: Option<String>| text.map(|text| past::parse_at(name, &text)).transpose();
-    let (since, until) = (position("since", since)?, position("until", until)?);
+    let since = position("since", since)?;
+    let until = position("until", until)?;
     let reads = &call.app.ports.reads;
     let now = reads.now().into();
     let query = EntryQuery { since, until, at, order, most: page.take, filter: filter.clone() };

@@ -38,7 +38,8 @@ impl Call {
 
     /// A token with its user, who must be `owner` if that is given.
     pub(super) fn find_token(&self, id: &str, owner: Option<&User>) -> Result<(ApiToken, User), ApiError> {
-        let (rights, accounts) = (self.rights()?, &self.app.ports.reads.views().accounts);
+        let rights = self.rights()?;
+        let accounts = &self.app.ports.reads.views().accounts;
         let token = ApiTokenId::parse(id).and_then(|id| accounts.token(id));
         let user = token.and_then(|token| accounts.user(token.user));
         let user = user.filter(|user| rights.sees(user) && owner.is_none_or(|owner| owner.id == user.id));
@@ -50,7 +51,8 @@ impl Call {
 
     /// The role in the path.
     pub(super) fn path_role(&self) -> Result<Role, ApiError> {
-        let (rights, name) = (self.rights()?, plain_name(self.path_value("role")));
+        let rights = self.rights()?;
+        let name = plain_name(self.path_value("role"));
         let role = self.app.ports.reads.views().accounts.role(&name).cloned();
         Ok(role.filter(|role| rights.sees_role(role)).ok_or(Refused::NotFound("role", name))?)
     }
@@ -75,7 +77,8 @@ impl Call {
 
     /// Asks the leader's rules on this host, before work that a refusal would waste.
     pub(super) fn precheck(&self, wanted: impl Into<AccountEvent>) -> Result<(), ApiError> {
-        let (now, views) = (self.app.ports.reads.now(), self.app.ports.reads.views());
+        let now = self.app.ports.reads.now();
+        let views = self.app.ports.reads.views();
         Ok(views.accounts.decide(&views.sessions, &self.audit_caller()?, wanted.into(), now).map(drop)?)
     }
 }

@@ -58,7 +58,8 @@ fn without_password(server: MailServer) -> cluster::MailServer {
         let tenant = tenant.unwrap_or_default().to_owned();
         cluster::MailOauth { provider: provider.name().into(), tenant, client_id, token_url }
     });
-    let (encryption, has_password) = (encryption.name().into(), password.is_some());
+    let encryption = encryption.name().into();
+    let has_password = password.is_some();
     cluster::MailServer { host, port, encryption, user, has_password, from, ehlo_name, oauth }
 }
 
@@ -199,7 +200,8 @@ fn delivery_test_response(
 }
 
 fn render_example_mail(call: &Call, example: &str) -> Result<RenderedMail, String> {
-    let (now, console) = (call.app.ports.reads.now(), call.app.ports.delivery.own_console());
+    let now = call.app.ports.reads.now();
+    let console = call.app.ports.delivery.own_console();
     let letter = Writer::new(&call.app.ports.reads.views(), &console).example(example, now);
     letter.ok_or_else(|| {
         format!("'{}' is no example; use one of {}", example.escape_debug(), EXAMPLES.join(", "))
@@ -212,7 +214,8 @@ async fn preview_example(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn preview_summary(call: Call) -> Result<Response, ApiError> {
-    let (ports, typed) = (call.app.ports.clone(), call.path_value("day").to_owned());
+    let ports = call.app.ports.clone();
+    let typed = call.path_value("day").to_owned();
     let now = ports.reads.now();
     let calendar = Calendar::of(&ports.reads.views().mail.notifications);
     let day = match typed.as_str() {

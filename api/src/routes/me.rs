@@ -29,7 +29,8 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (caller, now) = (call.caller()?, context.now());
+    let caller = call.caller()?;
+    let now = context.now();
     context.json(&context.view(|views| me(&caller.name, &caller.rights, &views.accounts, now)))
 }
 
@@ -40,7 +41,8 @@ fn person(call: &Call) -> Result<User, ApiError> {
 }
 
 async fn change_password(mut call: Call) -> Result<Response, ApiError> {
-    let (user, from) = (person(&call)?, call.request.address());
+    let user = person(&call)?;
+    let from = call.request.address();
     let PutPassword { current, password } = call.secret_json().await?;
     credentials::reauthenticate(&call.app, &user, from, "current", current).await?;
     let password = credentials::seal_password(&call.app, user.id, password).await?;
@@ -50,7 +52,9 @@ async fn change_password(mut call: Call) -> Result<Response, ApiError> {
 
 async fn use_link(mut call: Call) -> Result<Response, ApiError> {
     let PostPassword { link, password, code } = call.secret_json().await?;
-    let (from, app, hash) = (call.request.address(), &call.app, credentials::link_hash(&link));
+    let from = call.request.address();
+    let app = &call.app;
+    let hash = credentials::link_hash(&link);
     app.auth.admit(from, None)?;
     credentials::check_host(app).await?;
     let now = app.ports.reads.now();
@@ -65,13 +69,15 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn offer_seed(call: Call) -> Result<Response, ApiError> {
-    let (user, seed) = (person(&call)?, auth::generate(&call.app.ports.random)?);
+    let user = person(&call)?;
+    let seed = auth::generate(&call.app.ports.random)?;
     let offer = TotpOffer { secret: totp::seed_text(&seed), uri: totp::uri(&seed, &user.profile.email) };
     respond::json(StatusCode::OK, &offer)
 }
 
 async fn enrol(mut call: Call) -> Result<Response, ApiError> {
-    let (user, from) = (person(&call)?, call.request.address());
+    let user = person(&call)?;
+    let from = call.request.address();
     let PutTotp { password, secret, code } = call.secret_json().await?;
     if user.totp.is_some() {
         return Err(Refused::Exists("second factor of", user.profile.email).into());
@@ -94,7 +100,8 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
-    let (user, from) = (person(&call)?, call.request.address());
+    let user = person(&call)?;
+    let from = call.request.address();
     let PostTotpRemoval { password } = call.secret_json().await?;
     credentials::reauthenticate(&call.app, &user, from, "password", password).await?;
     respond::written(

@@ -96,7 +96,8 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
     let context = present(&mut call).await?;
     let user = subject(&call)?;
     context.json(&context.view(|views| {
-        let (choice, set) = (views.mail.choice_of(&user), &views.mail.notifications);
+        let choice = views.mail.choice_of(&user);
+        let set = &views.mail.notifications;
         let is_on = set.is_enabled && views.mail.server.is_some();
         let may_choose_alerts = may_get_alerts(&views.accounts, &user);
         MailChoiceShown {

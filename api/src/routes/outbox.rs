@@ -49,7 +49,9 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let Query { page, per } = call.query()?;
-    let (page, rights, now) = (page::parse(page, per)?, call.rights()?, context.now());
+    let page = page::parse(page, per)?;
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let queue = |channel| views.mail.outbox.queue(channel);
         let of = |channel| messages(queue(channel)).map(move |(state, message)| (channel, state, message));
@@ -92,7 +94,8 @@ fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) ->
 }
 
 async fn letter(call: Call) -> Result<Response, ApiError> {
-    let (ports, typed) = (call.app.ports.clone(), call.path_value("message").to_owned());
+    let ports = call.app.ports.clone();
+    let typed = call.path_value("message").to_owned();
     let found = {
         let views = ports.reads.views();
         let viewer = Viewer { rights: call.rights()?, views: &views };

@@ -35,7 +35,8 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let Query { q, kind, page, per, as_of } = call.query()?;
-    let (page, text) = (page::parse(page, per)?, q.as_deref().and_then(TextFilter::new));
+    let page = page::parse(page, per)?;
+    let text = q.as_deref().and_then(TextFilter::new);
     let kind = kind.as_deref().filter(|name| !name.is_empty()).map(parse_kind).transpose()?;
     // A report replaces its row, so leaving out newer rows would hide pairs that were there before.
     context.catch_up(as_of.map(LogIndex::new)).await?;

@@ -50,13 +50,15 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, now) = (call.rights()?, context.now());
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| List::whole(visible(&views.accounts, rights), views.applied(), now)))
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, name) = (call.rights()?, plain_name(call.path_value("role")));
+    let rights = call.rights()?;
+    let name = plain_name(call.path_value("role"));
     let found =
         context.view(|views| visible(&views.accounts, rights)).into_iter().find(|role| role.name == name);
     context.json(&found.ok_or(Refused::NotFound("role", name))?)
@@ -68,7 +70,8 @@ fn names(privileges: Vec<access::Privilege>) -> Vec<String> {
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostRole { name, customer, privileges, needs_second_factor } = call.json().await?;
-    let (name, customer) = (plain_name(&name), plain_name(customer.as_deref().unwrap_or(SYSTEM)));
+    let name = plain_name(&name);
+    let customer = plain_name(customer.as_deref().unwrap_or(SYSTEM));
     let defined = RoleDefined {
         role: Role { name, customer, privileges: names(privileges), needs_second_factor },
         before: None,
@@ -104,7 +107,9 @@ struct ExplainQuery {
 async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let ExplainQuery { user, action, target, token } = call.query()?;
-    let (user, rights, now) = (call.find_user(&user)?, call.rights()?, context.now());
+    let user = call.find_user(&user)?;
+    let rights = call.rights()?;
+    let now = context.now();
     if rights.user != Some(user.id) {
         rights.require(Privilege::UserRead)?;
     }

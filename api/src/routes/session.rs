@@ -36,7 +36,8 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
     let PostSession { email, password, code } = call.secret_json().await?;
-    let (app, address) = (Arc::clone(&call.app), call.request.address());
+    let app = Arc::clone(&call.app);
+    let address = call.request.address();
     let arrival = SignInOrigin { address, host: app.ports.reads.cluster().this, at: app.ports.reads.now() };
     let opened = match &email {
         Some(email) => as_user(&app, email, password, code, arrival).await,
@@ -84,7 +85,8 @@ async fn as_user(
 
 /// Only the address of a known user is recorded: an unknown one may be a mistyped password.
 fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: &ApiError) {
-    let (app, SignInOrigin { address, host, at }) = (&call.app, arrival);
+    let app = &call.app;
+    let SignInOrigin { address, host, at } = arrival;
     if error.code() == Code::SecondFactorRequired.text() {
         return;
     }
@@ -94,7 +96,8 @@ fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: 
     if user.is_some() && error.status() == StatusCode::UNAUTHORIZED {
         let caller =
             CallerIdentified { user, token_name: None, request: Some(Box::new((*call.audit_request).clone())) };
-        let (status, code) = (error.status().as_u16(), Text::new(error.code().as_bytes()));
+        let status = error.status().as_u16();
+        let code = Text::new(error.code().as_bytes());
         app.audit_queue().push(
             RequestNoted { at, address, requested: None, caller, status, code, left_out: 0 },
             app.clock(),
@@ -123,7 +126,8 @@ async fn issue_password(call: Call) -> Result<Response, ApiError> {
 
 /// A session, or a caller with a token, who has none.
 fn describe(app: &App, caller: &Principal) -> Session {
-    let (now, session) = (app.ports.reads.now(), caller.verified_credential.session.as_ref().map(|(_, session)| session));
+    let now = app.ports.reads.now();
+    let session = caller.verified_credential.session.as_ref().map(|(_, session)| session);
     let expires = |session: &LoginSession| now.after(session.remaining(app.clock())).into();
     Session {
         name: caller.name.clone(),

@@ -31,7 +31,9 @@ pub(super) const ROUTES: &[Route] = &[
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; GET /log?kind=SignedIn lists earlier sign-ins";
     let context = ReadContext::of_present(&mut call, instead).await?;
-    let (own, now, mut open) = (own(&call)?, context.now(), open(&call)?);
+    let own = own(&call)?;
+    let now = context.now();
+    let mut open = open(&call)?;
     // A host that is down cannot report that its sessions are over.
     let cluster = context.cluster();
     let is_silent = |id| cluster.hosts.iter().any(|host| host.id == id && host.unknown_since.is_some());
@@ -44,7 +46,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 async fn end_others(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
-    let (own, mut others) = (own(&call)?, open(&call)?);
+    let own = own(&call)?;
+    let mut others = open(&call)?;
     others.retain(|began| Some(began.session) != own);
     end(call, &others).await
 }
@@ -95,7 +98,8 @@ pub(super) fn end_here(call: &Call, sessions: &[CredentialId], cause: SessionEnd
 /// This host's live sessions and those that the log has of other hosts, as far as the caller may
 /// end them. The newest come first.
 fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
-    let (app, rights) = (&call.app, call.rights()?);
+    let app = &call.app;
+    let rights = call.rights()?;
     let this = app.ports.reads.cluster().this;
     let mut open = app.auth.sessions().live(this, app.clock());
     let views = app.ports.reads.views();

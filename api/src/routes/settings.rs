@@ -48,20 +48,24 @@ struct ChangeQuery {
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let (ChangeQuery { confirm }, remote) = (call.query()?, call.request.address());
+    let ChangeQuery { confirm } = call.query()?;
+    let remote = call.request.address();
     let expected = expected_version(&call.request.headers)?;
     let put: PutFirewallSettings = call.json().await?;
     check_version(&put, expected)?;
     let wanted = RequestedSettings::try_from(put)?;
-    let (app, write) = (Arc::clone(&call.app), call.write()?);
+    let app = Arc::clone(&call.app);
+    let write = call.write()?;
     submit(&app, &write, expected, |current| changes(&app, remote, confirm, wanted, current)).await
 }
 
 /// Changes the settings that the body names. It overwrites no others, so `If-Match` is optional:
 /// without it, the patch is applied again to a version that has come between.
 async fn patch(mut call: Call) -> Result<Response, ApiError> {
-    let (ChangeQuery { confirm }, remote) = (call.query()?, call.request.address());
-    let (patch, app): (Map<String, Value>, _) = (call.json().await?, Arc::clone(&call.app));
+    let ChangeQuery { confirm } = call.query()?;
+    let remote = call.request.address();
+    let patch: Map<String, Value> = call.json().await?;
+    let app = Arc::clone(&call.app);
     let write = call.write()?;
     let expected = if call.request.headers.contains_key(IF_MATCH) {
         expected_version(&call.request.headers)?
@@ -98,13 +102,15 @@ fn changes(
 async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     let expected = expected_version(&call.request.headers)?;
     let preset = parse_preset(&call.json().await?)?;
-    let (app, write) = (Arc::clone(&call.app), call.write()?);
+    let app = Arc::clone(&call.app);
+    let write = call.write()?;
     submit(&app, &write, expected, |current| Ok(preset.changes(current))).await
 }
 
 /// Keeps countries that are on trial, or settings that nobody has chosen yet.
 async fn confirm(call: Call) -> Result<Response, ApiError> {
-    let (app, write) = (Arc::clone(&call.app), call.write()?);
+    let app = Arc::clone(&call.app);
+    let write = call.write()?;
     let version = app.ports.reads.views().settings.current().version;
     let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, version, |current| {

@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn the_caller_is_unknown_behind_a_proxy_and_on_the_machine_itself() {
-        let (remote, mut headers) = (IpAddr::from([203, 0, 113, 7]), HeaderMap::new());
+        let remote = IpAddr::from([203, 0, 113, 7]);
+        let mut headers = HeaderMap::new();
         let device = DeviceView {
             name: "eth0".to_owned(),
             addresses: vec![remote],

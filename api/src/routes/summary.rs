@@ -14,6 +14,7 @@ pub(super) const ROUTES: &[Route] =
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
-    let (cluster, now) = (context.cluster(), context.now());
+    let cluster = context.cluster();
+    let now = context.now();
     context.json(&context.view(|views| summary(views, &cluster, now)))
 }

@@ -49,7 +49,8 @@ fn begins_alike(pattern: &str, path: &str) -> bool {
 
 /// The values of the pattern's braces; `None` if the path does not match.
 fn path_values(pattern: &'static str, path: &str) -> Option<PathValues> {
-    let (mut wanted, mut given) = (pattern.split('/'), path.split('/'));
+    let mut wanted = pattern.split('/');
+    let mut given = path.split('/');
     let mut values = PathValues::new();
     loop {
         let (segment, text) = match (wanted.next(), given.next()) {

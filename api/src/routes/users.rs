@@ -58,8 +58,10 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { q, customer, role, page, per } = call.query()?;
-    let (rights, now, page, part) =
-        (call.rights()?, context.now(), page::parse(page, per)?, composed(&q.to_lowercase()));
+    let rights = call.rights()?;
+    let now = context.now();
+    let page = page::parse(page, per)?;
+    let part = composed(&q.to_lowercase());
     let [customer, role] = [customer, role].map(|name| name.as_deref().map(plain_name));
     let fits = |user: &&User| {
         rights.sees(user)
@@ -79,7 +81,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, now) = (call.rights()?, context.now());
+    let rights = call.rights()?;
+    let now = context.now();
     let user = context.view(|views| call.user_in(&views.accounts, call.path_value("user")))?;
     context.json(&context.view(|views| dto::user::user(&user, rights, &views.accounts, now)))
 }
@@ -156,7 +159,8 @@ fn written(
     secret: Option<String>,
     index: LogIndex,
 ) -> Result<UserWritten, ApiError> {
-    let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
+    let now = call.app.ports.reads.now();
+    let views = call.app.ports.reads.views();
     let user = views.accounts.user(id).ok_or_else(|| Refused::NotFound("user", id.to_string()))?;
     let link = secret.map(|secret| match &user.link {
         Some(link) if link.hash == credentials::link_hash(&secret) => {

@@ -263,9 +263,11 @@ palisade_api_connections_refused_total 2
 #[tokio::test]
 async fn a_sign_in_without_a_leader_reaches_the_log_later() {
     let host = Host::start();
-    let (reporter, this) = (host.http_server.sign_in_reporter(), log_format::ids::HostId::new(1));
+    let reporter = host.http_server.sign_in_reporter();
+    let this = log_format::ids::HostId::new(1);
     host.world.fail(crate::ports::SubmitError::NoLeader { hint: None });
-    let (one, other) = (host.signed_in().await, host.signed_in().await);
+    let one = host.signed_in().await;
+    let other = host.signed_in().await;
     assert_eq!(one.delete("/api/v1/sessions").await.json()["ended"], 1);
     assert_eq!(other.get("/api/v1/session").await.code(), "unauthenticated");
     assert_eq!(one.get("/api/v1/sessions").await.json()["items"][0]["this"], true);

@@ -35,7 +35,8 @@ impl Health for FakeHealth {
                 last_output: vec!["a secret".to_owned()],
                 ..ServerEndings::default()
             };
-            let (condition, endings) = (Some(ServerCondition::KeepsEnding), Some(endings));
+            let condition = Some(ServerCondition::KeepsEnding);
+            let endings = Some(endings);
             (
                 server.id.to_string(),
                 ServerHealth {
@@ -112,7 +113,8 @@ impl AlertFixture {
     /// After some seconds, finds these servers silent and records what follows. Returns the number
     /// of mails so far.
     fn look(&mut self, seconds: u64, silent: &[&str], is_explained: bool) -> usize {
-        let (world, mut findings) = (&self.host.world, Findings::default());
+        let world = &self.host.world;
+        let mut findings = Findings::default();
         world.advance(Duration::from_secs(seconds));
         for name in silent {
             let about = AlertTarget::server(world.views().compute.named(name).unwrap());
@@ -225,7 +227,8 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
     for path in ["alerts?all=true", "phones", "phones?q=1"] {
         let [own, others] =
             [&customer, &viewer].map(async |client| client.get(&format!("/api/v1/{path}")).await.body);
-        let (own, others) = (own.await, others.await);
+        let own = own.await;
+        let others = others.await;
         assert!(own.contains("bank1") && !own.contains("pbx1"), "{path}: {own}");
         assert!(others.contains("pbx1") && !others.contains("bank"), "{path}: {others}");
     }

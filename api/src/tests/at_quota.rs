@@ -96,7 +96,8 @@ const ENTERING: [&str; 11] = [
 /// is not about servers.
 fn expected(route: &Route) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
-    let (resource, none) = (route.path.split('/').nth(1).unwrap(), json!({}));
+    let resource = route.path.split('/').nth(1).unwrap();
+    let none = json!({});
     let enters = format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::ServerEnter));
     if OTHER_RESOURCES.contains(&resource) || (route.method == Method::GET && !enters) {
         return None;
@@ -192,7 +193,8 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
     let customer =
         host.user("bo@bank.net", "partition-admin", &["bank"]).await.with("content-type", "application/json");
     let point = customer.get("/api/v1/backups").await.ok()["items"][0]["id"].as_str().unwrap().to_owned();
-    let (quota, export) = (taken(&host), archive("manifest.json", &manifest_of(&host, "bank1")));
+    let quota = taken(&host);
+    let export = archive("manifest.json", &manifest_of(&host, "bank1"));
     for (route, (outcome, form)) in all {
         let values = [
             ("{vps}", "bank1"),
@@ -228,7 +230,8 @@ async fn the_line_of_a_check_needs_the_right_to_enter() {
     host.local().patch("/api/v1/vps/bank1", &json!({ "check": "command:ping -pWord" })).await.ok();
     for (role, shown) in [("partition-admin", "command:ping -pWord"), ("viewer", "command:(hidden)")] {
         let user = host.user(&format!("{role}@bank.net"), role, &["bank"]).await;
-        let (one, all) = (user.get("/api/v1/vps/bank1").await.ok(), user.get("/api/v1/vps").await.ok());
+        let one = user.get("/api/v1/vps/bank1").await.ok();
+        let all = user.get("/api/v1/vps").await.ok();
         assert_eq!([&one["check"], &all["items"][0]["check"]], [shown; 2]);
     }
     assert!(!host.local().get("/api/v1/audit").await.body.contains("pWord"));

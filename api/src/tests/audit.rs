@@ -68,7 +68,8 @@ async fn a_reader_sees_only_its_customers_since_they_were_added() {
 #[tokio::test]
 async fn every_format_keeps_text_as_text_and_pseudonyms_hide_it() {
     let host = start();
-    let (ada, local) = (user(&host, ADA, "operator", &[]).await, host.local());
+    let ada = user(&host, ADA, "operator", &[]).await;
+    let local = host.local();
     ada.post("/api/v1/blocks", &json!({ "address": "192.0.2.1", "note": "Lovelace suser=eve\\" })).await;
     let csv = export(&local, "q=192.0.2.1&format=csv").await;
     assert!(csv.starts_with("seq,at,") && csv.contains(",\"'=night|shift\","), "{csv}");
@@ -155,7 +156,8 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
     assert!(host.local().post("/api/v1/lists/deny", &json!({ "items": items })).await.status.is_success());
     let found = host.world.records(Query::onwards(host.world.applied(), Filter::default())).await.unwrap();
     let frames = syslog::frames(&found.records[0], LogIndex::new(0), Format::Jsonl, "pbx-a");
-    let (mut rest, mut parts) = (frames.as_str(), Vec::new());
+    let mut rest = frames.as_str();
+    let mut parts = Vec::new();
     while let Some((length, more)) = rest.split_once(' ') {
         let message;
         (message, rest) = more.split_at(length.parse().unwrap());
@@ -232,7 +234,8 @@ impl Log for World {
     }
 
     fn read(&self, span: &Span<'_>) -> Result<Vec<Entry>, Infallible> {
-        let (before, last) = (span.first.get() - 1, span.last.get());
+        let before = span.first.get() - 1;
+        let last = span.last.get();
         let Tail::Entries { entries, .. } =
             self.events_after(LogIndex::new(before), (last - before) as usize)
         else {

@@ -20,7 +20,8 @@ fn host_with_blocks() -> Host {
         host.world.attack(source, b"sipsak", evidence);
         host.world.advance(Duration::from_secs(1));
     }
-    let (network, expiry) = ("198.51.100.0/24".parse().unwrap(), Expiry::Never);
+    let network = "198.51.100.0/24".parse().unwrap();
+    let expiry = Expiry::Never;
     let items = vec![ListItem { network, expiry, note: Default::default() }];
     host.world.submit_command(CommandBody::ListNetworks { list: AddressList::Deny, items });
     host

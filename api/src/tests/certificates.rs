@@ -10,7 +10,8 @@ const GIVEN: &str = "/api/v1/partitions/bank/certificate-names";
 #[tokio::test]
 async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
     let host = host().await;
-    let (provider, customer) = (host.local(), host.user("bo@bank.net", "partition-admin", &["bank"]).await);
+    let provider = host.local();
+    let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     provider
         .put("/api/v1/acme", &json!({ "directory": "https://ca.example.com", "email": "a@example.com" }))
         .await

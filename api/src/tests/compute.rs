@@ -33,7 +33,8 @@ impl Engines for FixedMetrics {
         request: SessionRequest,
         _: bool,
     ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
-        let ((input, mut inputs), (outputs, output)) = (mpsc::channel(1), mpsc::channel(4));
+        let (input, mut inputs) = mpsc::channel(1);
+        let (outputs, output) = mpsc::channel(4);
         tokio::spawn(async move {
             if matches!(
                 request,
@@ -187,7 +188,8 @@ pub(super) async fn set_up(host: &Host) {
 async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let (provider, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
+    let provider = host.local();
+    let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let limits = json!({ "disk_bytes": 1_u64 << 36, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
     provider.patch("/api/v1/vps/bank1", &limits).await.ok();
     let wrong = provider.patch("/api/v1/vps/bank1", &json!({ "allowed_addresses": ["floating"] })).await;
@@ -238,7 +240,8 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
     host.world.submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {
         level: log_format::event::LEVEL,
     }));
-    let (local, path) = (host.local(), "/api/v1/vps/pbx1");
+    let local = host.local();
+    let path = "/api/v1/vps/pbx1";
     local.post("/api/v1/networks", &json!({ "name": "WAN", "range": "2001:db8::/64" })).await.ok();
     local.patch(path, &json!({ "cpus": 1.5 })).await.ok();
     local
@@ -292,10 +295,12 @@ async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
 async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_does_not() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let (local, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
+    let local = host.local();
+    let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     host.token(&tenant, json!({})).await;
     host.world.advance(std::time::Duration::from_secs(1));
-    let (then, views) = (host.world.applied(), crate::ports::Reads::views(&*host.world).clone());
+    let then = host.world.applied();
+    let views = crate::ports::Reads::views(&*host.world).clone();
     let paths = [
         "vps",
         "vps/pbx1",
@@ -391,8 +396,12 @@ async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
     let mut expected = read(&answer);
     assert_eq!(json!(expected), answer);
 
-    (answer["colour"], answer["host"]["rack"], answer["state"]) = (json!("red"), json!(7), json!("frozen"));
+    answer["colour"] = json!("red");
+    answer["host"]["rack"] = json!(7);
+    answer["state"] = json!("frozen");
     answer.as_object_mut().unwrap().retain(|name, _| name != "backup_jobs" && name != "load");
-    (expected.server.state, expected.server.backup_jobs, expected.load) = ("frozen".into(), Vec::new(), None);
+    expected.server.state = "frozen".into();
+    expected.server.backup_jobs = Vec::new();
+    expected.load = None;
     assert_eq!(read(&answer), expected);
 }

@@ -122,7 +122,8 @@ async fn no_route_shows_a_customer_anything_of_a_neighbour() {
         for (client, query) in
             [&customer, &token].into_iter().flat_map(|client| queries.map(|query| (client, query)))
         {
-            let (asked, answer) = (format!("{path}?{query}"), client.get(&format!("{path}?{query}")).await);
+            let asked = format!("{path}?{query}");
+            let answer = client.get(&format!("{path}?{query}")).await;
             let is_foreign = path.contains("shop") || path.contains(STRANGER);
             assert!(!(is_foreign && answer.status.is_success()), "{asked}: {}", answer.body);
             // A refusal may quote the request.
@@ -209,7 +210,8 @@ async fn a_server_takes_its_copies_to_another_customer_and_leaves_its_attacks() 
     let (host, customer) = start().await;
     guess(&host, OFFICE, "bank1");
     host.world.advance(Duration::from_secs(1));
-    let (successor, moved) = (host.user("al@shop.net", "viewer", &["shop"]).await, json!({ "partition": "shop" }));
+    let successor = host.user("al@shop.net", "viewer", &["shop"]).await;
+    let moved = json!({ "partition": "shop" });
     assert!(customer.patch("/api/v1/vps/bank1", &moved).await.status.is_client_error());
     host.local().patch("/api/v1/vps/bank1", &moved).await.ok();
     for (list, totals) in [("vps", [0, 1]), ("backups", [0, 1]), ("attacks", [0, 0])] {
@@ -248,8 +250,11 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
     for server in ["bank1", "pbx1"] {
         let victim =
             host.world.views().compute.named(server).unwrap().profile.addresses().next().unwrap().address;
-        let (source, account) = (OFFICE.parse().unwrap(), Text::new(format!("1001@{server}").as_bytes()));
-        let (attack, user_agent, line) = (AttackKind::Register, Text::default(), Text::default());
+        let source = OFFICE.parse().unwrap();
+        let account = Text::new(format!("1001@{server}").as_bytes());
+        let attack = AttackKind::Register;
+        let user_agent = Text::default();
+        let line = Text::default();
         let noted = NoteObserved {
             kind: NoteKind::StaleCredential,
             source,

@@ -20,7 +20,8 @@ async fn read(host: &Host, path: &str) -> Value {
 async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
     let host = start().await;
     let order = |template: &str| {
-        let (admin, server) = (json!({ "email": "Ana@acme.net" }), json!({ "template": template }));
+        let admin = json!({ "email": "Ana@acme.net" });
+        let server = json!({ "template": template });
         json!({ "name": "Acme", "quota": { "servers": 2 }, "admin": admin, "server": server })
     };
     let refused = host.local().post("/api/v1/partitions", &order("astrisk")).await;

@@ -87,7 +87,8 @@ impl FailoverFixture {
                         && !matches!(server.condition.0, Condition::Running(_))
                         && compute.down_since(server.place.host).is_none()
                 });
-                let (condition, is_quiet) = (Condition::Running(None), compute.open_tasks().next().is_none());
+                let condition = Condition::Running(None);
+                let is_quiet = compute.open_tasks().next().is_none();
                 let start = started.next().filter(|_| is_quiet);
                 step.or(start.map(|server| {
                     (server.place.host, Report::Condition { server: server.id, generation: server.generation, condition })
@@ -139,7 +140,8 @@ impl FailoverFixture {
     pub(super) fn look(&mut self, seconds: u64) -> usize {
         let world = &self.host.world;
         world.advance(Duration::from_secs(seconds));
-        let (cluster, now) = (world.cluster(), world.now());
+        let cluster = world.cluster();
+        let now = world.now();
         let findings = projections::alerts::findings(&world.views(), &cluster, now);
         let changes = self.tracker.changes(&findings, &world.views().mail.alerts, now);
         world.submit_command(CommandBody::mail(AlertsRaised { alerts: changes.raised, is_silenced: false }));
@@ -203,7 +205,8 @@ async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
         (json!({ "to": "pbx-a", "max_age_seconds": 5 }), "60"),
         (json!({ "dataset": "vault", "failover": "manual" }), "a backup job takes no server over"),
     ] {
-        (form["name"], form["every_minutes"]) = (json!("new"), json!(60));
+        form["name"] = json!("new");
+        form["every_minutes"] = json!(60);
         let refusal = fixture.refusal("schedules", form).await;
         assert!(refusal.contains(said), "{refusal}");
     }

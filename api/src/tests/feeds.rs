@@ -157,7 +157,8 @@ async fn an_address_shows_the_feeds_that_list_it() {
 
 #[tokio::test]
 async fn only_proven_attackers_are_published_and_only_to_subscribers() {
-    let (host, closed) = (Host::start_public(), Host::start());
+    let host = Host::start_public();
+    let closed = Host::start();
     for (source, evidence) in [
         ("203.0.113.9", Evidence::Proven),
         ("203.0.113.7", Evidence::Corroborated),

@@ -10,7 +10,8 @@ use super::failover::{A, B, FailoverFixture};
 use crate::ports::Reads;
 
 fn probe(fixture: &FailoverFixture, host: HostId, filter: Option<BridgeFilter>) {
-    let (gateway, peers) = (Some(Mac([2, 0, 0, 0, 0, 9])), vec![(if host == A { B } else { A }, true)]);
+    let gateway = Some(Mac([2, 0, 0, 0, 0, 9]));
+    let peers = vec![(if host == A { B } else { A }, true)];
     let path = GuestPath { gateway, filter, peers, ..GuestPath::default() };
     fixture.report(host, Report::Fencing(FencingReport::Paths(vec![("LAN".to_owned(), path)])));
 }

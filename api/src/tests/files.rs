@@ -57,7 +57,8 @@ async fn a_missing_asset_is_not_found() {
 #[tokio::test]
 async fn head_has_the_headers_of_get_without_a_body() {
     let host = Host::start();
-    let (page, head) = (host.client().get("/").await, host.client().send(Method::HEAD, "/", "").await);
+    let page = host.client().get("/").await;
+    let head = host.client().send(Method::HEAD, "/", "").await;
     assert_eq!((head.status, head.body.as_str()), (StatusCode::OK, ""));
     assert_eq!(head.header("content-length"), page.header("content-length"));
 }

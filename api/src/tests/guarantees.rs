@@ -19,7 +19,8 @@ fn parameters(document: &Value, operation: &Value) -> Vec<String> {
 
 #[tokio::test]
 async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
-    let (host, document) = (Host::with_customers().await, document());
+    let host = Host::with_customers().await;
+    let document = document();
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
     let client =
@@ -97,7 +98,8 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
     let mut wrong = Vec::new();
     for (method, path, [first, second]) in edits() {
         let read = async || local.clone().with("if-match", local.get("/api/v1/vps").await.header("etag"));
-        let (path, editor) = (format!("{PREFIX}/{path}"), read().await);
+        let path = format!("{PREFIX}/{path}");
+        let editor = read().await;
         // What others change meanwhile is not in the way.
         local.post("/api/v1/blocks", &json!({ "address": "192.0.2.9" })).await;
         let answers = [

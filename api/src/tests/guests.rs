@@ -117,7 +117,8 @@ async fn a_first_message_that_is_no_command_gets_an_example() {
 #[tokio::test]
 async fn a_customer_sees_and_uses_only_the_images_that_are_offered_to_it() {
     let host = with_servers().await;
-    let (provider, customer) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
+    let provider = host.local();
+    let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     for (name, offered_to) in [("own", json!([])), ("shared", json!(["bank", "shop"]))] {
         provider
             .post("/api/v1/images", &json!({ "name": name, "source": "/srv/a", "offered_to": offered_to }))

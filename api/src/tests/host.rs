@@ -31,7 +31,8 @@ impl Host {
 
     /// A host whose published feed is open to this machine.
     pub(super) fn start_public() -> Self {
-        let (transport, limits) = (Transport::PlainOnLoopback, Limits::default());
+        let transport = Transport::PlainOnLoopback;
+        let limits = Limits::default();
         Self::start_for("127.0.0.0/8".parse().ok(), transport, limits, vec![])
     }
 
@@ -45,7 +46,8 @@ impl Host {
         limits: Limits,
         names: Vec<String>,
     ) -> Self {
-        let (world, random) = (World::new(), random());
+        let world = World::new();
+        let random = random();
         let (token, local_token) = LocalToken::generate(&random).unwrap();
         let config = Config {
             transport,
@@ -190,7 +192,8 @@ impl Client {
 
     pub(super) async fn send(&self, method: Method, path: &str, body: impl AsRef<[u8]>) -> Answer {
         let response = self.open(method, path, body).await;
-        let (status, headers) = (response.status(), response.headers().clone());
+        let status = response.status();
+        let headers = response.headers().clone();
         let bytes = response.into_body().collect().await.unwrap().to_bytes();
         Answer { status, headers, body: String::from_utf8(bytes.to_vec()).unwrap() }
     }

@@ -61,8 +61,9 @@ async fn of_several_bans_of_one_address_the_longest_counts() {
     let host = Host::start();
     let client = host.signed_in().await;
     let ban = |last: u8, end: &str| format!("198.51.100.{last} \t2020-01-01 10:00:00 + 600 = {end}\n");
-    let (early, late, never) =
-        ("2026-02-01 10:00:00 +00:00", "2026-03-01 10:00:00 +00:00", "9999-12-31 23:59:59");
+    let early = "2026-02-01 10:00:00 +00:00";
+    let late = "2026-03-01 10:00:00 +00:00";
+    let never = "9999-12-31 23:59:59";
     let file = [(7, early), (7, never), (7, late), (8, early), (8, late), (8, early)];
     let file = String::from_iter(file.map(|(last, end)| ban(last, end)));
     let done = import(&client, "deny/import?dry_run=false", "text/plain", &file).await;
@@ -78,7 +79,8 @@ async fn of_several_bans_of_one_address_the_longest_counts() {
 
 #[tokio::test]
 async fn an_export_can_be_imported_by_another_cluster() {
-    let (one, other) = (Host::start(), Host::start());
+    let one = Host::start();
+    let other = Host::start();
     let items = json!({ "items": [
         { "network": "192.0.2.0/24", "note": "=HYPERLINK(\"x\")", "seconds": 600 },
         { "network": "2001:db8::/32", "note": "a, \"b\" # c" },
@@ -100,7 +102,8 @@ async fn an_export_can_be_imported_by_another_cluster() {
 #[tokio::test]
 async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
     let host = Host::start();
-    let (client, file) = (host.local(), "10.0.0.0/8\n203.0.113.7/24\n192.0.2.4 - 192.0.2.9\n");
+    let client = host.local();
+    let file = "10.0.0.0/8\n203.0.113.7/24\n192.0.2.4 - 192.0.2.9\n";
     let asked = import(&client, "deny/import?dry_run=false", "text/plain", file).await;
     assert_eq!((&asked.json()["doubtful"], &asked.json()["form"]), (&json!(2), &json!("plain text")));
     assert_eq!(export(&client, "deny/export").await, "192.0.2.4/30\n192.0.2.8/31\n");
@@ -115,7 +118,8 @@ async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
 #[tokio::test]
 async fn no_note_keeps_an_address_from_the_list() {
     let host = Host::start();
-    let (client, long) = (host.local(), "ж".repeat(256));
+    let client = host.local();
+    let long = "ж".repeat(256);
     let file = format!("note;ip\n{long};192.0.2.1\n{long}ж;192.0.2.2\n\"👩\u{200d}🔧\ta\nb\";192.0.2.3\n");
     let done = import(&client, "deny/import?dry_run=false", "text/csv", &file).await;
     assert_eq!(done.json()["remarks"], json!(["notes are cut to 256 characters; 1 had more"]));

@@ -51,7 +51,9 @@ fn denied(reason: DenyReason) -> Event {
 }
 
 fn tested(outcome: TestOutcome) -> Event {
-    let (host, tester, detail) = (HostId::new(1), HostId::new(2), Text::new(b"it only watches"));
+    let host = HostId::new(1);
+    let tester = HostId::new(2);
+    let detail = Text::new(b"it only watches");
     let system = "198.51.100.7:5060".parse().unwrap();
     Event::Host(HostEvent::ProtectionTested(ProtectionTested { host, tester, system, outcome, detail }))
 }
@@ -111,7 +113,8 @@ fn incidents_are_events_that_require_attention() {
 #[test]
 fn a_failing_firewall_is_one_incident_until_it_recovers() {
     let cluster = World::new().cluster();
-    let (host, reason) = (cluster.hosts[1].id, Text::new(b"no nft"));
+    let host = cluster.hosts[1].id;
+    let reason = Text::new(b"no nft");
     let found = |enforced, at| {
         let topic =
             Topic::FirewallFailing { host, enforced: LogIndex::new(enforced), reason: reason.clone() };

@@ -239,8 +239,10 @@ async fn signing_out_closes_the_sessions_streams() {
 async fn streams_are_limited_for_each_session_and_host() {
     let limits = Limits { streams: 3, streams_per_session: 2, ..Limits::default() };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
-    let (one, other) = (host.signed_in().await, host.signed_in().await);
-    let (_first, second) = (Reader::open(&one, FACTS).await, Reader::open(&one, FACTS).await);
+    let one = host.signed_in().await;
+    let other = host.signed_in().await;
+    let _first = Reader::open(&one, FACTS).await;
+    let second = Reader::open(&one, FACTS).await;
     let answer = one.get("/api/v1/events").await;
     assert_eq!((answer.status, answer.code().as_str()), (StatusCode::TOO_MANY_REQUESTS, "too_many_streams"));
     let _third = Reader::open(&other, FACTS).await;

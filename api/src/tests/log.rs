@@ -39,7 +39,8 @@ async fn pages_continue_in_both_orders() {
     for number in 0..7 {
         host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    let (client, last) = (host.local(), host.world.applied().get());
+    let client = host.local();
+    let last = host.world.applied().get();
     for (sort, parameter) in [("-index", "until"), ("index", "since")] {
         let mut seen = Vec::new();
         let mut position = String::new();

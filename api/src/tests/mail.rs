@@ -151,7 +151,8 @@ async fn log_in_details_require_a_server_and_the_users_own_link() {
     let host = Host::with_customers().await;
     let added =
         host.local().post("/api/v1/users", &json!({ "email": "ana@a.net", "role": "viewer" })).await.ok();
-    let (path, link) = ("/api/v1/users/ana@a.net/login-mail", json!({ "link": added["link"]["path"] }));
+    let path = "/api/v1/users/ana@a.net/login-mail";
+    let link = json!({ "link": added["link"]["path"] });
     assert_eq!(host.local().post(path, &link).await.json()["code"], "no_mail_server");
     set_up(&host.local()).await;
     assert_eq!(host.local().post(path, &json!({ "link": "/set-password#other" })).await.status, 422);

@@ -122,7 +122,8 @@ enum Via {
 
 /// 403, 404, or `None` if the caller gets through.
 fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
-    let ((roles, is_in_system), path) = (expected(route), route.path);
+    let (roles, is_in_system) = expected(route);
+    let path = route.path;
     let is_public = route.method == Method::POST && ["/session", "/password"].contains(&path);
     let makes_credentials = path.contains("totp")
         || (path.contains("password") && !enters_a_server(route))

@@ -8,7 +8,8 @@ use super::host::Host;
 use super::world::START;
 
 pub(super) fn token(id: char, seconds: u64) -> serde_json::Value {
-    let (id, verifier) = (id.to_string().repeat(32), "0f".repeat(32));
+    let id = id.to_string().repeat(32);
+    let verifier = "0f".repeat(32);
     json!({ "id": id, "verifier": verifier, "role": "sensor-only", "seconds": seconds })
 }
 

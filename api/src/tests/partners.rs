@@ -122,7 +122,8 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
     let address =
         host.world.views().compute.named("pbx1").unwrap().profile.nics[0].addresses[0].address.to_string();
     says(&client, &address, "It is the address of this cluster's virtual server \"pbx1\".").await;
-    let (around, block) = (json!({ "items": [{ "network": "10.1.0.0/23" }] }), json!({ "address": address }));
+    let around = json!({ "items": [{ "network": "10.1.0.0/23" }] });
+    let block = json!({ "address": address });
     let file = client.clone().with("content-type", "text/plain");
     for refused in [
         client.post("/api/v1/blocks", &block).await,

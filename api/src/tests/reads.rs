@@ -22,7 +22,8 @@ async fn a_blocked_address_shows_reason_end_and_hosts() {
     assert_eq!((&list["total"], &list["as_of"]), (&json!(1), &json!(index.get())));
     assert_eq!(list["now"], "2026-01-01T00:00:00.000000Z");
     let mut block = list["items"][0].clone();
-    let (id, until) = (block["block_id"].take(), block["until"].take());
+    let id = block["block_id"].take();
+    let until = block["until"].take();
     let since = block["since"].take();
     assert_eq!(id.as_str().map(str::len), Some(32));
     assert!(since.as_str() < until.as_str(), "{since} {until}");
@@ -88,7 +89,8 @@ async fn pages_do_not_shift_when_blocks_are_added() {
             let client = client.clone();
             async move { client.get(&path).await.json() }
         };
-        let (first, second) = (page("page=1").await, page("page=2").await);
+        let first = page("page=1").await;
+        let second = page("page=2").await;
         assert_eq!((&first["total"], &first["as_of"]), (&json!(4), &json!(seen.get())), "{list}");
         let shown = |list: &serde_json::Value| -> Vec<String> {
             let items = list["items"].as_array().unwrap().iter();

@@ -54,7 +54,8 @@ impl Remotes for FixedMetrics {
     }
 
     fn pair(&self, invitation: String, _: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>> {
-        let (id, address) = (PairingId::new([2; 16]), "192.0.2.9:7700".to_owned());
+        let id = PairingId::new([2; 16]);
+        let address = "192.0.2.9:7700".to_owned();
         answer(
             (invitation == INVITATION)
                 .then(|| Pairing { id, key: key(), pin: [3; 32], address })
@@ -63,7 +64,9 @@ impl Remotes for FixedMetrics {
     }
 
     fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
-        let (id, name, at) = (RecoveryPointId::new([4; 16]), "\u{1b}[2Jpbx".to_owned(), Timestamp::ZERO);
+        let id = RecoveryPointId::new([4; 16]);
+        let name = "\u{1b}[2Jpbx".to_owned();
+        let at = Timestamp::ZERO;
         let points =
             vec![PointAtSite { server: HELD, name, id, taken_at: at, held_until: at, has_passed: None }];
         answer(
@@ -100,8 +103,8 @@ impl Remotes for FixedMetrics {
 
     fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
         let copy = |point| StoredCopy { point, made_at: Timestamp::ZERO, manifest: None };
-        let (copies, host_name) =
-            ([Some(RecoveryPointId::new([6; 16])), None].map(copy).into(), Some("Old.example.com\n".to_owned()));
+        let copies = [Some(RecoveryPointId::new([6; 16])), None].map(copy).into();
+        let host_name = Some("Old.example.com\n".to_owned());
         let held = StoredServer { server: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
         answer(Ok(Vec::from_iter((place.pool == "second").then_some(held))))
     }
@@ -121,7 +124,8 @@ pub(super) fn refusal(answer: &Answer) -> String {
 }
 
 pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
-    let (cluster, now) = (Reads::cluster(&*host.world), host.world.now());
+    let cluster = Reads::cluster(&*host.world);
+    let now = host.world.now();
     let findings = projections::alerts::findings(&host.world.views(), &cluster, now);
     findings.found.iter().filter(|alert| alert.kind == kind).count()
 }
@@ -134,8 +138,9 @@ pub(super) fn manifest_of(host: &Host, name: &str) -> Value {
 }
 
 pub(super) fn archive(first_entry: &str, content: &Value) -> Vec<u8> {
-    let (mut tar, mut header, bytes) =
-        (tar::Builder::new(Vec::new()), tar::Header::new_gnu(), content.to_string());
+    let mut tar = tar::Builder::new(Vec::new());
+    let mut header = tar::Header::new_gnu();
+    let bytes = content.to_string();
     header.set_size(bytes.len() as u64);
     tar.append_data(&mut header, first_entry, bytes.as_bytes()).unwrap();
     zstd::encode_all(tar.into_inner().unwrap().as_slice(), 1).unwrap()
@@ -176,7 +181,8 @@ async fn only_a_caller_who_may_enter_a_server_exports_it_or_its_backups() {
 #[tokio::test]
 async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing() {
     let host = host().await;
-    let (before, whole) = (host.world.applied(), archive(Manifest::FILE, &manifest_of(&host, "pbx1")));
+    let before = host.world.applied();
+    let whole = archive(Manifest::FILE, &manifest_of(&host, "pbx1"));
     for (file, reason) in [
         (Vec::new(), "it is empty"),
         (b"just some text".to_vec(), "it holds no tar archive"),
@@ -200,8 +206,10 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
 
 #[tokio::test]
 async fn only_a_server_that_has_moved_in_takes_a_second_pass() {
-    let (host, root) = (host().await, archive("etc/hosts", &json!({})));
-    let (before, local) = (host.world.applied(), host.local());
+    let host = host().await;
+    let root = archive("etc/hosts", &json!({}));
+    let before = host.world.applied();
+    let local = host.local();
     assert!(import(&local, "", &root).await.body.contains("--as pbx1"));
     for method in [Method::GET, Method::PUT] {
         let refused = local.send(method, "/api/v1/vps/pbx1/import", &root).await;
@@ -212,7 +220,8 @@ async fn only_a_server_that_has_moved_in_takes_a_second_pass() {
 
 #[tokio::test]
 async fn a_dry_run_refuses_what_the_import_of_a_machine_would_and_makes_no_server() {
-    let (host, root) = (host().await, archive("etc/hosts", &json!({})));
+    let host = host().await;
+    let root = archive("etc/hosts", &json!({}));
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let viewer = host.user("cy@a.net", "viewer", &[]).await;
     for (client, query) in [
@@ -254,7 +263,8 @@ async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
 #[tokio::test]
 async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_once() {
     let host = host().await;
-    let (local, list) = (host.local(), "/api/v1/storage/pools/second/holdings");
+    let local = host.local();
+    let list = "/api/v1/storage/pools/second/holdings";
     let known = local.post("/api/v1/storage/adoptions", &json!({ "path": "/srv/pool/" })).await.ok();
     assert_eq!(json!([known["pool"], known["task"]]), json!(["btrfs", null]));
     let new = local.post("/api/v1/storage/adoptions", &json!({ "path": "/mnt/old" })).await.ok();
@@ -264,8 +274,8 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
     let held = local.get(list).await.ok();
     check_answer("HoldingList", &held);
     assert_eq!(json!([held["items"][0]["name"], held["items"][0]["described"]]), json!(["old", false]));
-    let (path, form) =
-        (format!("{list}/{HELD}"), json!({ "name": "pbx9", "network": "LAN", "memory_bytes": 1 << 30 }));
+    let path = format!("{list}/{HELD}");
+    let form = json!({ "name": "pbx9", "network": "LAN", "memory_bytes": 1 << 30 });
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     assert_eq!(
         [tenant.get(list).await.status, tenant.post(&path, &form).await.status],
@@ -286,7 +296,8 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
 #[tokio::test]
 async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_see_it() {
     let host = host().await;
-    let (local, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
+    let local = host.local();
+    let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let form = json!({ "name": "cloud", "restic": "s3:https://s3.example.com/b", "variables": { "KEY": "k3y-of-s3" } });
     assert_eq!(tenant.post("/api/v1/datasets", &form).await.status, StatusCode::NOT_FOUND);
     let added = local.post("/api/v1/datasets", &form).await.ok();

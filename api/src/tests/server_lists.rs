@@ -103,7 +103,8 @@ async fn a_pool_that_another_host_shares_is_a_copy() {
 #[tokio::test]
 async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
     let mut site = FailoverFixture::start().await;
-    let (overview, hosts) = (site.get("overview").await, site.get("host-usage").await);
+    let overview = site.get("overview").await;
+    let hosts = site.get("host-usage").await;
     assert_has(&overview, &json!({ "survives": false, "customers": 2, "customers_down": 0 }));
     assert_has(
         &overview["health"],
@@ -174,7 +175,8 @@ async fn a_customer_has_texts_and_never_sees_the_note() {
 async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
     let site = FailoverFixture::start().await;
     site.host.local().put("/api/v1/endpoints/192.0.2.9", &json!({ "name": "outside" })).await.ok();
-    let (system, world) = (site.address_of("bank2").await, &site.host.world);
+    let system = site.address_of("bank2").await;
+    let world = &site.host.world;
     for source in ["192.0.2.31", "192.0.2.66"] {
         world.attack_at(system, source, b"phone", Evidence::Proven);
     }

@@ -56,7 +56,8 @@ async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password(
 async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() {
     let host = Host::with_customers().await;
     let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
-    let (anybody, form) = (host.client(), through(&invited, PASSWORD));
+    let anybody = host.client();
+    let form = through(&invited, PASSWORD);
     assert_eq!(anybody.post("/api/v1/password", &form).await.ok()["email"], ANA);
     assert_eq!(anybody.post("/api/v1/password", &form).await.code(), "link_void");
     let reset = host.local().post("/api/v1/users/ana@a.net/password-link", &json!({})).await.ok();
@@ -90,7 +91,8 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
         assert_eq!(host.sign_in(ANA, PASSWORD, Some("000000")).await.code(), "wrong_code");
     }
     let code = next_code(&host, &seed);
-    let (right, spare) = (Some(code.as_str()), recovery[0].as_str());
+    let right = Some(code.as_str());
+    let spare = recovery[0].as_str();
     for (code, status) in [(right, 401), (spare, 200), (spare, 401), (right, 200)] {
         assert_eq!(host.sign_in(ANA, PASSWORD, code).await.status, status);
     }
@@ -129,7 +131,8 @@ async fn a_link_does_not_survive_a_promotion() {
 #[tokio::test]
 async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
     let host = Host::with_customers().await;
-    let (local, own) = (host.local(), "/api/v1/users/ana@a.net");
+    let local = host.local();
+    let own = "/api/v1/users/ana@a.net";
     let ana = host.user(ANA, "partition-admin", &["bank"]).await;
     let token = host.token(&ana, json!({})).await;
     let user = |email, role| json!({ "email": email, "role": role, "partitions": ["bank"] });
@@ -159,7 +162,8 @@ async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
 #[tokio::test]
 async fn a_token_does_not_move_its_owners_security_mails() {
     let host = Host::with_customers().await;
-    let (ana, own) = (host.user(ANA, "partition-admin", &["bank"]).await, "/api/v1/users/ana@a.net");
+    let ana = host.user(ANA, "partition-admin", &["bank"]).await;
+    let own = "/api/v1/users/ana@a.net";
     let (token, moved) = (host.token(&ana, json!({})).await, json!({ "email": "thief@b.net" }));
     assert_eq!(token.put(own, &moved).await.code(), "forbidden");
     token.put(own, &json!({ "email": ANA, "phone": "4711" })).await.ok();

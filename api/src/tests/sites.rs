@@ -24,13 +24,16 @@ fn report(host: &Host, report: RemoteReport) {
 
 /// A site of the source `main`, which has sent a server with the name and addresses of its `pbx1`.
 async fn site() -> Host {
-    let (host, site) = (host().await, || "main".to_owned());
+    let host = host().await;
+    let site = || "main".to_owned();
     let form = json!({ "name": "main", "quota_bytes": 1 << 30 });
     check_answer("SiteInvitation", &host.local().post("/api/v1/site-invitations", &form).await.ok());
     assert_eq!(host.local().get(SOURCE).await.ok()["state"], "invited");
     report(&host, RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
     let spec = host.world.views().compute.named("pbx1").unwrap().profile.clone();
-    let (server, point, taken_at) = (ServerId::new([0xcd; 16]), RecoveryPointId::new([0xef; 16]), host.world.now());
+    let server = ServerId::new([0xcd; 16]);
+    let point = RecoveryPointId::new([0xef; 16]);
+    let taken_at = host.world.now();
     let copy = Box::new(FoundRecoveryPoint { server, point, taken_at, label: None, spec, bytes: Some(1 << 20) });
     report(
         &host,
@@ -88,7 +91,8 @@ async fn a_tenant_neither_sees_nor_uses_a_site() {
 #[tokio::test]
 async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_has_changed() {
     let host = site().await;
-    let (local, path) = (host.local(), format!("{SOURCE}/takeover"));
+    let local = host.local();
+    let path = format!("{SOURCE}/takeover");
     for (form, expected) in [
         (json!({ "all": true }), "422 invalid_field"),
         (json!({ "source_is_off": true }), "422 invalid_field"),
@@ -173,7 +177,8 @@ async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() 
 #[tokio::test]
 async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
     let host = source().await;
-    let (local, all) = (host.local(), json!({ "all": true }));
+    let local = host.local();
+    let all = json!({ "all": true });
     let alerts = || ["site-unreachable", "site-took-over"].map(|kind| alerts_of_kind(&host, kind));
     assert_eq!(alerts(), [0, 0]);
     assert_eq!(local.post(&format!("{TARGET}/failback"), &all).await.ok()["tasks"], json!([]));

@@ -68,7 +68,8 @@ async fn suspension_ends_sessions_and_tokens_in_its_own_entry_and_for_good() {
 #[tokio::test]
 async fn the_last_active_administrator_stays() {
     let host = Host::with_customers().await;
-    let (ana, path) = (host.user("ana@a.net", "administrator", &[]).await, "/api/v1/users/ana@a.net");
+    let ana = host.user("ana@a.net", "administrator", &[]).await;
+    let path = "/api/v1/users/ana@a.net";
     for change in [json!({ "status": "suspended" }), json!({ "role": "viewer" })] {
         assert_eq!(host.local().put(path, &change).await.code(), "last_administrator");
     }
@@ -79,7 +80,8 @@ async fn the_last_active_administrator_stays() {
 #[tokio::test]
 async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
     let host = Host::with_customers().await;
-    let (local, block) = (host.local(), json!({ "address": "192.0.2.1" }));
+    let local = host.local();
+    let block = json!({ "address": "192.0.2.1" });
     local.post("/api/v1/roles", &json!({ "name": "desk", "privileges": ["log.read"] })).await.ok();
     let ana = host.user("ana@a.net", "desk", &["system", "bank"]).await;
     assert_eq!(ana.post("/api/v1/blocks", &block).await.code(), "forbidden");
@@ -127,7 +129,8 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
 #[tokio::test]
 async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_decomposed() {
     let host = Host::with_customers().await;
-    let (local, stored) = (host.local(), "jo\u{308}rg@a.net");
+    let local = host.local();
+    let stored = "jo\u{308}rg@a.net";
     let profile = Profile { email: stored.to_owned(), role: "viewer".to_owned(), ..Profile::default() };
     let created = UserCreated { user: UserId::new([1; 16]), profile, password: None, link: None };
     host.world.submit_command(CommandBody::account(created));

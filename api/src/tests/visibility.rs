@@ -55,7 +55,8 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_cust
         .await
         .ok();
     let mut entry = host.world.last_entry();
-    let (views, mut recorded) = (host.world.views(), entry.events[0].clone());
+    let views = host.world.views();
+    let mut recorded = entry.events[0].clone();
     let rights = views.accounts.rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
     for (customer, shown) in [("system", 1), ("bank", 0)] {
         let subject =
@@ -105,7 +106,8 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
     for (email, customer) in [("own@a.net", "city-bank"), ("other@a.net", "shop")] {
         host.user(email, "partition-admin", &[customer]).await;
     }
-    let (views, entry) = (host.world.views(), host.world.last_entry());
+    let views = host.world.views();
+    let entry = host.world.last_entry();
     let shown = |email: &str, event: &Event| {
         let rights = views.accounts.rights_of(views.accounts.user_by_email(email).unwrap(), None);
         let mut entry = entry.clone();
@@ -115,7 +117,8 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
     };
     let mut own = 0;
     for kind in Kind::ALL {
-        let (folder, schema) = (env!("CARGO_MANIFEST_DIR"), kind.schema());
+        let folder = env!("CARGO_MANIFEST_DIR");
+        let schema = kind.schema();
         let bytes = std::fs::read(format!("{folder}/../log-format/golden/{}-{schema}.bin", kind.name()));
         let event = log_format::codec::decode(kind, schema, &bytes.unwrap()).unwrap();
         assert_eq!(shown("other@a.net", &event), None, "{kind:?}");

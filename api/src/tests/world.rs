@@ -108,10 +108,12 @@ impl World {
             is_tested: false,
             overtaking: VecDeque::new(),
         };
-        let (views, applied) = (RwLock::default(), watch::Sender::new(LogIndex::default()));
+        let views = RwLock::default();
+        let applied = watch::Sender::new(LogIndex::default());
         let world = Self { state: Mutex::new(state), views, applied, located: AtomicUsize::new(0) };
         for (id, name) in [(1, "pbx-a"), (2, "pbx-b")] {
-            let (host, name) = (HostId::new(id), Text::new(name.as_bytes()));
+            let host = HostId::new(id);
+            let name = Text::new(name.as_bytes());
             world
                 .decide(
                     CommandId::new([id as u8; 16]),
@@ -380,8 +382,8 @@ impl Submit for World {
             detail: String::new(),
         };
         std::future::ready(if is_refused {
-            let (code, detail) =
-                ("selftest_running".to_owned(), "this host is being tested already".to_owned());
+            let code = "selftest_running".to_owned();
+            let detail = "this host is being tested already".to_owned();
             Err(Refusal::new(code, detail))
         } else {
             Ok(ProtectionTest {
@@ -407,7 +409,8 @@ impl Reads for World {
     }
 
     fn past(&self, at: IndexOrTime) -> BoxFuture<'_, Result<Past, PastError>> {
-        let (state, last) = (self.state(), self.applied());
+        let state = self.state();
+        let last = self.applied();
         let is_by = |index: LogIndex, envelope: &Envelope| match at {
             IndexOrTime::Index(wanted) => index <= wanted,
             IndexOrTime::Time(wanted) => envelope.accepted_at <= wanted,
@@ -432,7 +435,8 @@ impl Reads for World {
     }
 
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>> {
-        let (state, as_of) = (self.state(), self.applied());
+        let state = self.state();
+        let as_of = self.applied();
         let is_after = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
             None => false,
             Some(IndexOrTime::Index(at)) => at < *index,
@@ -470,8 +474,10 @@ impl Reads for World {
             tests.iter_mut().for_each(|test| test.fold(*index, envelope));
             times.push(envelope.accepted_at);
         }
-        let (since, until) = (times.first().copied(), times.last().copied());
-        let (since, until) = (since.unwrap_or(state.now), until.unwrap_or(state.now));
+        let since = times.first().copied();
+        let until = times.last().copied();
+        let since = since.unwrap_or(state.now);
+        let until = until.unwrap_or(state.now);
         std::future::ready(Ok(Backtested { tests, since, until })).boxed()
     }
 
@@ -535,7 +541,8 @@ impl Reads for World {
             is_watched,
             seen_on: Vec::new(),
         };
-        let (port, protocol) = (5_060, ListenerProtocol::Udp);
+        let port = 5_060;
+        let protocol = ListenerProtocol::Udp;
         let program = Some("asterisk".to_owned());
         let devices = vec![device("eth0", &[[203, 0, 113, 10].into()], true), device("wg0", &[], false)];
         let listeners = vec![SipListener { port, protocol, program }];
@@ -579,7 +586,8 @@ impl Reads for World {
     }
 
     fn state_hash(&self) -> BoxFuture<'_, Option<StateHash>> {
-        let (state, views) = (self.state(), self.views());
+        let state = self.state();
+        let views = self.views();
         let hash = StateHash { index: views.applied(), hash: state_hash(&state.model, &views) };
         std::future::ready(Some(hash)).boxed()
     }
@@ -707,8 +715,11 @@ fn host(
 
 /// A telephone system that passed an earlier test and failed the last one.
 fn tested() -> (SocketAddr, SystemTest) {
-    let (at, passed) = (Timestamp::from_seconds(1_768_435_200), Some(Timestamp::from_seconds(1_768_348_800)));
-    let (tester, outcome, detail) = (HostId::new(2), TestOutcome::Unprotected, Text::new(b"it only watches"));
+    let at = Timestamp::from_seconds(1_768_435_200);
+    let passed = Some(Timestamp::from_seconds(1_768_348_800));
+    let tester = HostId::new(2);
+    let outcome = TestOutcome::Unprotected;
+    let detail = Text::new(b"it only watches");
     (SocketAddr::from(([203, 0, 113, 10], 5_060)), SystemTest { tester, outcome, detail, at, passed })
 }
 

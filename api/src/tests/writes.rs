@@ -356,7 +356,8 @@ async fn a_patch_changes_only_what_it_names() {
     expected["block_threshold"] = json!(5);
     expected["rules"]["sweep"] = json!("observe");
     expected["geo"]["countries"] = json!(["PL"]);
-    (expected["version"], expected["preset"]) = (json!(1), Value::Null);
+    expected["version"] = json!(1);
+    expected["preset"] = Value::Null;
     assert_eq!(expected["chosen"], false);
     expected["chosen"] = json!(true);
     for (wrong, code) in [

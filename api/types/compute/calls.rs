@@ -316,7 +316,8 @@ impl QualityPoint {
         self.mos = (0 < measured).then(|| (sum(self) + sum(other)) / f64::from(measured));
         self.calls = self.calls.saturating_add(other.calls);
         self.failed = self.failed.saturating_add(other.failed);
-        (self.bad, self.measured) = (self.bad.saturating_add(other.bad), measured);
+        self.bad = self.bad.saturating_add(other.bad);
+        self.measured = measured;
     }
 }
 

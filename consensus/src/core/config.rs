@@ -100,7 +100,9 @@ impl Restored {
     /// Rejects a log that has lost acknowledged entries. Drops a snapshot that does not fit the
     /// log: it was fetched just before a crash, and the log had not restarted at it yet.
     pub(super) fn checked(mut self) -> Result<Self, CoreError> {
-        let (commit, base, last) = (self.hard_state.commit, self.base.index, self.last);
+        let commit = self.hard_state.commit;
+        let base = self.base.index;
+        let last = self.last;
         if self.conf_state.voters.is_empty() {
             return Err(CoreError::NoVoters);
         }

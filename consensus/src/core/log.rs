@@ -182,7 +182,8 @@ impl Log {
         let mut room = EntryBudget::new(max_bytes);
         if from < self.start && from < until {
             let disk_until = until.min(self.start);
-            let (low, high) = (LogIndex::new(from), LogIndex::new(disk_until));
+            let low = LogIndex::new(from);
+            let high = LogIndex::new(disk_until);
             let mut found = self.reader.entries(low, high, max_bytes)?;
             let complete = found.len() as u64 == disk_until - from;
             let mut entries: Vec<Entry> = found.drain(..).map(entry::to_raft).collect();

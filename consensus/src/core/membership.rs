@@ -48,7 +48,8 @@ impl Change {
 
     /// Whether it changes these members in the named way.
     pub fn applies_to(self, members: &ConfState) -> bool {
-        let (voters, learners) = (&members.voters, &members.learners);
+        let voters = &members.voters;
+        let learners = &members.learners;
         match self {
             Self::AddLearner(host) => {
                 !voters.contains(&host)

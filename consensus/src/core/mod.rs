@@ -101,7 +101,8 @@ impl Core {
     ) -> Result<Self, CoreError> {
         let restored = restored.checked()?;
         let raft = config.to_raft(restored.hard_state.commit);
-        let (min, max) = (raft.min_election_tick(), raft.max_election_tick());
+        let min = raft.min_election_tick();
+        let max = raft.max_election_tick();
         let progress = Progress::new(restored.hard_state);
         let log = Log::new(log, restored, config.max_tail_bytes);
         let changes = changes_past(&log, progress.committed())?;
@@ -137,7 +138,8 @@ impl Core {
     /// Handles all inputs of one turn. Its proposals leave as one message and its reads as one
     /// request, both after the other inputs. The caller limits the size of a turn.
     pub fn handle_all(&mut self, inputs: impl Iterator<Item = Input>, effects: &mut Vec<Effect>) {
-        let (mut proposals, mut reads) = (Vec::new(), Vec::new());
+        let mut proposals = Vec::new();
+        let mut reads = Vec::new();
         for input in inputs {
             if self.halted {
                 return;
@@ -278,7 +280,8 @@ impl Core {
             tracing::debug!(%from, kind = ?message.msg_type, %reason, "peer message ignored");
             return;
         }
-        let (kind, commit) = (message.msg_type, message.commit);
+        let kind = message.msg_type;
+        let commit = message.commit;
         let last = self.node.raft.raft_log.last_index();
         if kind == MessageType::MsgHeartbeat && self.node.raft.term <= message.term && last < commit {
             self.halt(
@@ -332,7 +335,8 @@ impl Core {
         // order.
         let mut blanket = self.refusal();
         let mut room = self.uncommitted_room();
-        let (mut tickets, mut entries) = (Vec::new(), Vec::new());
+        let mut tickets = Vec::new();
+        let mut entries = Vec::new();
         for Proposal { ticket, data } in proposals {
             let bytes = data.len();
             let reason = if bytes == 0 || MAX_PROPOSAL_BYTES < bytes {
@@ -357,7 +361,8 @@ impl Core {
         if entries.is_empty() {
             return;
         }
-        let (term, last) = (self.node.raft.term, self.node.raft.raft_log.last_index());
+        let term = self.node.raft.term;
+        let last = self.node.raft.raft_log.last_index();
         let message = Message {
             msg_type: MessageType::MsgPropose,
             from: self.host.get(),
@@ -366,7 +371,8 @@ impl Core {
         };
         match self.node.raft.step(message) {
             Ok(()) => effects.extend((last + 1..).zip(tickets).map(|(index, ticket)| {
-                let (term, index) = (Term::new(term), LogIndex::new(index));
+                let term = Term::new(term);
+                let index = LogIndex::new(index);
                 Effect::Proposed { ticket, at: LogPosition { term, index } }
             })),
             Err(error) => {
@@ -496,7 +502,8 @@ fn changes_past(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
     /// Maximum number of bytes in one read.
     const AT_ONCE: usize = 1 << 20;
     let mut changes = Changes::default();
-    let (mut from, until) = (committed.next(), LogIndex::new(log.last()).next());
+    let mut from = committed.next();
+    let until = LogIndex::new(log.last()).next();
     while from < until {
         let entries = log.read(from.get(), until.get(), AT_ONCE).map_err(|source| CoreError::Read {
             from,

@@ -44,7 +44,8 @@ pub(super) struct Progress {
 impl Progress {
     pub(super) fn new(hard_state: HardState) -> Self {
         let committed = hard_state.commit;
-        let (durable_commit, syncing) = (committed, [(0, committed); 2]);
+        let durable_commit = committed;
+        let syncing = [(0, committed); 2];
         Self {
             last: 0,
             submitted: 0,
@@ -146,7 +147,8 @@ fn reset(core: &mut Core, ready: &Ready, effects: &mut Vec<Effect>) -> Option<(L
         return None;
     }
     let point = SnapshotPoint::from_raft(ready.snapshot());
-    let (at, conf_state) = (point.at, point.conf_state.clone());
+    let at = point.at;
+    let conf_state = point.conf_state.clone();
     core.node.mut_store().reset(at, point);
     core.progress.committed = at.index;
     core.changes = Changes::default();
@@ -256,7 +258,8 @@ fn submit(core: &mut Core, mut request: PersistRequest, effects: &mut Vec<Effect
     }
     progress.submitted = request.number;
     if request.durability == Durability::Sync {
-        let ([oldest, newest], own) = (&mut progress.syncing, (request.number, progress.hard_state.commit));
+        let [oldest, newest] = &mut progress.syncing;
+        let own = (request.number, progress.hard_state.commit);
         *newest = own;
         if oldest.0 <= progress.persisted {
             *oldest = own;

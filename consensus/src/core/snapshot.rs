@@ -43,7 +43,8 @@ impl SnapshotPoint {
         let Self { at, conf_state, manifest } = self;
         let mut snapshot = Snapshot { data: manifest.clone(), ..Snapshot::default() };
         let metadata = snapshot.mut_metadata();
-        (metadata.index, metadata.term) = (at.index.get(), at.term.get());
+        metadata.index = at.index.get();
+        metadata.term = at.term.get();
         metadata.set_conf_state(entry::conf_state_to_raft(conf_state));
         snapshot
     }
@@ -62,7 +63,8 @@ impl SnapshotPoint {
 /// because members change one at a time.
 pub(super) fn is_sound(message: &Message) -> bool {
     let snapshot = message.get_snapshot();
-    let (metadata, members) = (snapshot.get_metadata(), snapshot.get_metadata().get_conf_state());
+    let metadata = snapshot.get_metadata();
+    let members = snapshot.get_metadata().get_conf_state();
     metadata.index != 0
         && metadata.term != 0
         && metadata.term <= message.term

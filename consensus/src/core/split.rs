@@ -25,7 +25,8 @@ fn split(mut message: Message, parts: &mut Vec<(HostId, Box<Message>)>) {
             let rest = head.split_off(at);
             let mut part = message.clone();
             if let Some(last) = head.last() {
-                (message.index, message.log_term) = (last.index, last.term);
+                message.index = last.index;
+                message.log_term = last.term;
             }
             part.entries = head.into();
             message.entries = rest.into();

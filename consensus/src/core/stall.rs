@@ -33,7 +33,8 @@ impl Core {
         let Some(successor) = self.successor() else { return };
         tracing::warn!(host = %self.host, heir = %HostId::new(successor), ticks = self.stall.ticks,
             "this leader's disk hangs; handing leadership to a host that writes. Check the disk");
-        (self.stall.ticks, self.stall.successor) = (0, Some(successor));
+        self.stall.ticks = 0;
+        self.stall.successor = Some(successor);
         self.node.transfer_leader(successor);
     }
 
@@ -41,7 +42,8 @@ impl Core {
     /// majority has. The last host that was asked and does not lead comes last.
     fn successor(&self) -> Option<u64> {
         let log = &self.node.raft.raft_log;
-        let (written, is_stuck) = (log.persisted, log.persisted < log.committed);
+        let written = log.persisted;
+        let is_stuck = log.persisted < log.committed;
         let voters = self.node.raft.prs().conf().to_conf_state().voters;
         let progress = self.node.raft.prs().iter().filter(|(id, progress)| {
             is_stuck

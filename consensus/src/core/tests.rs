@@ -562,7 +562,8 @@ impl EntryReader for NoLog {
         _until: LogIndex,
         _max_bytes: usize,
     ) -> Result<Vec<LogEntry>, log_format::wal::ReadError> {
-        let (index, last) = (from, LogIndex::default());
+        let index = from;
+        let last = LogIndex::default();
         Err(log_format::wal::ReadError::Unavailable { index, last })
     }
 

@@ -150,7 +150,8 @@ impl BulkClient {
     /// The first entries in `from..until`. Ask again after the last one.
     pub async fn entries(&mut self, from: LogIndex, until: LogIndex) -> Result<Vec<LogEntry>, BulkError> {
         let mut request = peer::FetchEntries::new();
-        (request.from, request.until) = (from.get(), until.get());
+        request.from = from.get();
+        request.until = until.get();
         let mut wire = peer::BulkRequest::new();
         wire.set_entries(request);
         let Some(peer::BulkResponse_oneof_body::entries(found)) = self.ask(wire).await? else {
@@ -177,7 +178,8 @@ impl BulkClient {
         offset: u64,
     ) -> Result<FilePart, BulkError> {
         let mut request = peer::FetchChapterFile::new();
-        (request.chapter, request.offset) = (chapter, offset);
+        request.chapter = chapter;
+        request.offset = offset;
         request.name = name.to_owned();
         let mut wire = peer::BulkRequest::new();
         wire.set_file(request);
@@ -299,7 +301,8 @@ fn respond(
         Some(Request::file(peer::FetchChapterFile { chapter, name, offset, .. })) => {
             let found = source.chapter_file(chapter, &name, offset, MAX_PART)?;
             let mut part = peer::FilePart::new();
-            (part.data, part.length) = (found.data, found.length);
+            part.data = found.data;
+            part.length = found.length;
             Ok(Response::part(part))
         }
         Some(Request::owner(request)) => source.owner(from, request).map(Response::owner),

@@ -216,22 +216,26 @@ pub(super) fn encode(message: &PeerMessage) -> Option<Bytes> {
         }
         PeerMessage::Ping { sent_at, status } => {
             let mut ping = peer::Ping::new();
-            (ping.sent_at, ping.status) = (sent_at.nanos(), status.clone());
+            ping.sent_at = sent_at.nanos();
+            ping.status = status.clone();
             frame(Kind::Ping, &ping)
         }
         PeerMessage::Pong { echo_sent_at, received_at } => {
             let mut pong = peer::Pong::new();
-            (pong.echo_sent_at, pong.received_at) = (echo_sent_at.nanos(), received_at.nanos());
+            pong.echo_sent_at = echo_sent_at.nanos();
+            pong.received_at = received_at.nanos();
             frame(Kind::Pong, &pong)
         }
         PeerMessage::Forward { ticket, payload } => {
             let mut forward = peer::Forward::new();
-            (forward.ticket, forward.payload) = (*ticket, payload.clone());
+            forward.ticket = *ticket;
+            forward.payload = payload.clone();
             frame(Kind::Forward, &forward)
         }
         PeerMessage::Forwarded { ticket, outcome } => {
             let mut forwarded = peer::Forwarded::new();
-            (forwarded.ticket, forwarded.outcome) = (*ticket, outcome.clone());
+            forwarded.ticket = *ticket;
+            forwarded.outcome = outcome.clone();
             frame(Kind::Forwarded, &forwarded)
         }
     }

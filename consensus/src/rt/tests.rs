@@ -144,7 +144,8 @@ impl Cluster {
         // split votes.
         let seed = host.get() << 32;
         let core = Core::new(&CoreConfig::new(host), restored, Box::new(wal.reader()), seed).unwrap();
-        let (output, wake) = (transport.sender(), inbox.clone());
+        let output = transport.sender();
+        let wake = inbox.clone();
         // A lost vote or acknowledgement is requested again.
         let output = move |to, message| {
             let _ = output.send(to, PeerMessage::Raft(message));

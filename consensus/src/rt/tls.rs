@@ -286,7 +286,8 @@ pub fn authority_of(cert_pem: &[u8], ca_pem: &[u8], at: UnixTime) -> Result<Opti
     for authority in certificates(ca_pem, "authority")? {
         let anchor =
             anchor_from_trusted_cert(&authority).map_err(|source| TlsSetupError::Authority { source })?;
-        let (usage, anchors) = (KeyUsage::server_auth(), [anchor]);
+        let usage = KeyUsage::server_auth();
+        let anchors = [anchor];
         if shown.verify_for_usage(algorithms.all, &anchors, &[], at, usage, None, None).is_ok() {
             let hash = key_hash(&authority).map_err(|source| TlsSetupError::OwnCertificate { source })?;
             return Ok(Some(hash));

@@ -333,7 +333,8 @@ impl Shared {
     /// Whether a member listens at this address. Most members also dial from there.
     fn origin(&self, address: IpAddr) -> Origin {
         let is_it = |known: &SocketAddr| known.ip().to_canonical() == address.to_canonical();
-        let (peers, paths) = (self.peers.borrow(), &self.services.paths);
+        let peers = self.peers.borrow();
+        let paths = &self.services.paths;
         let is_further = |(host, said): (&HostId, &Vec<SocketAddr>)| {
             said.iter().any(is_it) && paths.usable(*host, &peers).iter().any(is_it)
         };
@@ -344,7 +345,8 @@ impl Shared {
 
     /// Where a member may be reached, its configured address first.
     fn addresses_of(&self, host: HostId) -> Vec<SocketAddr> {
-        let (peers, paths) = (self.peers.borrow(), &self.services.paths);
+        let peers = self.peers.borrow();
+        let paths = &self.services.paths;
         let configured = peers.get(&host).map(|peer| peer.address);
         let guesses = configured.into_iter().flat_map(|known| paths.guesses(host, known));
         configured.into_iter().chain(paths.usable(host, &peers)).chain(guesses).collect()
@@ -446,11 +448,13 @@ impl<T: From<PeerEvent> + Send + 'static> Inbox for mpsc::Sender<T> {
 
 async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: SocketAddr) {
     let slots = Slots::new();
-    let (paths, mut further) = (&shared.services.paths, Listeners::default());
+    let paths = &shared.services.paths;
+    let mut further = Listeners::default();
     let mut offered = paths.offered.subscribe();
     further.follow(paths, own);
     let mut peers = shared.peers.clone();
-    let (mut tasks, mut dialled) = (JoinSet::new(), BTreeSet::new());
+    let mut tasks = JoinSet::new();
+    let mut dialled = BTreeSet::new();
     tasks.spawn(dial::keep_asking(Arc::clone(&shared)));
     let socket = shared.datagrams.as_ref().and_then(|socket| socket.try_clone().ok());
     if let (Some(socket), Some(taker)) = (socket, shared.services.datagrams.clone()) {

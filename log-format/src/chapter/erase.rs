@@ -19,7 +19,8 @@ use crate::reserve;
 /// A chapter whose note is damaged is skipped and reported as the error at the end; later chapters
 /// are still erased.
 pub fn erase<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<u64, ChapterError> {
-    let (mut erased, mut damage) = (0, None);
+    let mut erased = 0;
+    let mut damage = None;
     for number in 1..=upto.get() {
         match erase_one(disk, data, ChapterNumber::new(number)) {
             Ok(Erasure::NotSealed) => break,

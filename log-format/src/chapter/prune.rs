@@ -36,8 +36,8 @@ fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterE
         return Ok(());
     }
     let directory = directory_of(data, seal.chapter);
-    let (mut sidecar, new) =
-        (Sidecar::read(disk, &directory, seal.chapter)?, new_name(&directory, CONTROL.file_name()));
+    let mut sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
+    let new = new_name(&directory, CONTROL.file_name());
     if !sidecar.is_erased(CONTROL) {
         let mut reader = ChapterReader::open_without_attacks(disk, data, seal)?;
         let mut writer = Pruner { file: FrameWriter::create(disk, &directory, CONTROL)?, run: Vec::new() };

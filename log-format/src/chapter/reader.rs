@@ -85,7 +85,8 @@ impl<D: Disk> ChapterReader<D> {
             Some(events) if Split::index(&record) == Some(due) => events,
             Some(_) | None => return Err(self.entries.damaged("a record makes no sense")),
         };
-        let (mut payloads, mut subtrees) = (Vec::with_capacity(events.len()), Vec::new());
+        let mut payloads = Vec::with_capacity(events.len());
+        let mut subtrees = Vec::new();
         for event in &events {
             let class = self.classes.get_mut(class_place(event.class)).and_then(Option::as_mut);
             payloads.push(match class {
@@ -155,7 +156,8 @@ fn open_file<D: Disk>(
     seal: &Seal,
     part: Part, sidecar: &Sidecar,
 ) -> Result<FrameReader<D::File>, ChapterError> {
-    let (chapter, name) = (seal.chapter, part.file_name());
+    let chapter = seal.chapter;
+    let name = part.file_name();
     let file = match disk.open(path, Access::Read) {
         Err(error) if error.is_missing() => return Err(ChapterError::Missing { chapter, file: name }),
         opened => opened?,

@@ -64,7 +64,8 @@ impl Sidecar {
         if fields.array() != Some(MAGIC) {
             return None;
         }
-        let (format, erased) = (fields.u16()?, fields.u16()?);
+        let format = fields.u16()?;
+        let erased = fields.u16()?;
         let mut sums = [FileSum::default(); 4];
         for sum in &mut sums {
             *sum = FileSum { length: fields.u64()?, sha256: fields.array()? };

@@ -124,7 +124,8 @@ impl Split {
             CONF_CHANGE_V2 => EntryKind::ConfChangeV2,
             _ => return None,
         };
-        let (index, term) = (LogIndex::new(fields.u64()?), Term::new(fields.u64()?));
+        let index = LogIndex::new(fields.u64()?);
+        let term = Term::new(fields.u64()?);
         let rest = fields.slice(fields.left())?;
         let data = match kind {
             EntryKind::Normal if !rest.is_empty() => self.envelope(rest)?,

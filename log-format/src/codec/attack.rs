@@ -142,9 +142,11 @@ mod tests {
             line: Text::new(b"REGISTER"),
             country: None,
         };
-        let (source, country) = ("2001:db8::1".parse().unwrap(), Country::read("PL"));
+        let source = "2001:db8::1".parse().unwrap();
+        let country = Country::read("PL");
         let wide = AttackObserved { source, count: 251, scope: Scope::Prefix(255), country, ..small.clone() };
-        let (line, scope) = (Text::new(&[b'x'; Text::MAX_LENGTH]), Scope::AddressPort(u16::MAX));
+        let line = Text::new(&[b'x'; Text::MAX_LENGTH]);
+        let scope = Scope::AddressPort(u16::MAX);
         let widest = AttackObserved { count: 65_536, scope, line, ..small.clone() };
         let [port, around] = [Scope::PortAtSystem(5_071), Scope::AroundPhones]
             .map(|scope| AttackObserved { scope, ..small.clone() });

@@ -529,7 +529,9 @@ impl Disk for MemoryDisk {
             let refused = io::ErrorKind::WouldBlock.into();
             return Err(DiskError::new(Operation::Lock, path, refused));
         }
-        let (disk, path, life) = (self.clone(), path.to_owned(), state.life);
+        let disk = self.clone();
+        let path = path.to_owned();
+        let life = state.life;
         Ok(MemoryLock { disk, path, life })
     }
 }
@@ -539,7 +541,9 @@ impl MemoryDisk {
         if let Some(inode) = state.inodes.get_mut(&inode) {
             inode.opens += 1;
         }
-        let (disk, path, life) = (self.clone(), path.to_owned(), state.life);
+        let disk = self.clone();
+        let path = path.to_owned();
+        let life = state.life;
         MemoryFile { disk, path, inode, access, life }
     }
 }

@@ -53,7 +53,8 @@ pub const NO_LINK: i32 = OFlags::NOFOLLOW.bits().cast_signed();
 /// without root. The file must have been created by this process, or opened with [`NO_LINK`].
 pub fn leave_to_owner(made: &File, path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let (made_by, owner) = (made.metadata()?, fs::metadata(parent)?);
+    let made_by = made.metadata()?;
+    let owner = fs::metadata(parent)?;
     if made_by.uid() == 0 && owner.uid() != 0 {
         fchown(made, Some(owner.uid()), Some(owner.gid()))?;
     }
@@ -213,7 +214,8 @@ mod tests {
         for made in ["one", "one/two", "one/two/file", "one/two/LOCK"] {
             assert_eq!(owner(&folder.join(made)), owner(&folder), "{made}");
         }
-        let (link, other) = (inner.join("link"), folder.with_extension("other"));
+        let link = inner.join("link");
+        let other = folder.with_extension("other");
         fs::write(&other, b"").unwrap();
         std::os::unix::fs::symlink(&other, &link).unwrap();
         let before = owner(&other);

@@ -142,7 +142,8 @@ mod tests {
     fn the_longest_list_of_phones_fits_an_event_and_a_longer_one_is_not_cut() {
         let phone = |host: u16| SocketAddr::from(([0x2001, 0xdb8, 0, 1, 0xffff, 0, 0, host], 65_535));
         let phones = Vec::from_iter((0..=4_096).map(phone));
-        let (source, system) = (phone(7).ip(), "2001:db8::18".parse().unwrap());
+        let source = phone(7).ip();
+        let system = "2001:db8::18".parse().unwrap();
         assert_eq!(PhonesSpared::new(source, system, &phones), None);
         let spared = PhonesSpared::new(source, system, &phones[1..]).unwrap();
         assert_eq!(Vec::from_iter(spared.addresses()), phones[1..]);

@@ -26,7 +26,8 @@ pub(crate) struct MailServerSet1 {
 impl From<MailServer1> for MailServer {
     fn from(old: MailServer1) -> Self {
         let MailServer1 { host, port, encryption, user, password, from, may_be_inside } = old;
-        let (ehlo_name, oauth) = (String::new(), None);
+        let ehlo_name = String::new();
+        let oauth = None;
         Self { host, port, encryption, user, password, from, may_be_inside, ehlo_name, oauth }
     }
 }

@@ -85,7 +85,8 @@ impl From<ServerSpec1> for ServerSpec {
             mac,
             addresses: vec![NicAddress { network, address }],
         });
-        let (nics, options) = (Vec::from_iter(nic), Vec::new());
+        let nics = Vec::from_iter(nic);
+        let options = Vec::new();
         Self {
             name,
             customer,

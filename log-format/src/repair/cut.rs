@@ -64,7 +64,8 @@ pub fn accept_tail_loss<D: Disk>(
     let lost = Lost::behind(disk, &directory, &walk)?;
     let mut copies = move_later_files(disk, &directory, walk.tail.header.sequence)?;
     copies.extend(cut_tail(disk, &directory, &walk)?);
-    let (last, commit) = (walk.index.last(), walk.hard_state.commit);
+    let last = walk.index.last();
+    let commit = walk.hard_state.commit;
     Ok(TailLoss { damage, last, commit, lost_upto: lost.upto.max(last.index), bytes: lost.bytes, copies })
 }
 
@@ -152,7 +153,8 @@ fn cut_tail<D: Disk>(
 /// The end of the last nonzero block.
 fn used_until<F: DiskFile>(file: &F, from: u64) -> Result<u64, DiskError> {
     let length = file.length()?;
-    let (mut at, mut end) = (from, from);
+    let mut at = from;
+    let mut end = from;
     let mut block = vec![0; wal::BLOCK];
     while at < length {
         file.read_at(at, &mut block)?;

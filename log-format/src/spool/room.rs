@@ -73,7 +73,8 @@ impl<D: Disk> Spool<D> {
 
     /// Replaces a file by one with only these records, no larger than needed.
     fn rewrite(&self, old: &Segment<D::File>, records: &[Numbered]) -> Result<Segment<D::File>, DiskError> {
-        let (mut contents, mut bytes) = (Vec::new(), Vec::new());
+        let mut contents = Vec::new();
+        let mut bytes = Vec::new();
         let mut number = old.header.first_batch;
         let mut rest = records;
         while !rest.is_empty() {
@@ -114,7 +115,8 @@ impl<D: Disk> Spool<D> {
 
 /// A file's actions, and its observations.
 fn part<F: DiskFile>(segment: &Segment<F>) -> Result<(Vec<Numbered>, Vec<Numbered>), DiskError> {
-    let (mut actions, mut observations) = (Vec::new(), Vec::new());
+    let mut actions = Vec::new();
+    let mut observations = Vec::new();
     let mut scan = SegmentScan::new(Arc::clone(&segment.file), &segment.header)?;
     loop {
         match scan.step()? {

@@ -154,7 +154,8 @@ impl<F: DiskFile> SegmentScan<F> {
             }
             Scanned::End(FileEnd::Corrupt(Evidence::LaterBatch { batch, offset }, _)) => {
                 let damaged = self.scan.offset;
-                (self.scan.offset, self.scan.due) = (offset, batch);
+                self.scan.offset = offset;
+                self.scan.due = batch;
                 let detail = Evidence::LaterBatch { batch, offset }.to_string();
                 Step::Damage { offset: damaged, detail }
             }

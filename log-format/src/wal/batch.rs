@@ -191,7 +191,8 @@ pub(crate) fn needs_filler(bytes: &[u8]) -> bool {
 
 /// Writes the header of an encoded batch that now has its place.
 pub(crate) fn seal(bytes: &mut [u8], header: &mut BatchHeader, nonce: u64, number: BatchNumber) {
-    (header.nonce, header.number) = (nonce, number);
+    header.nonce = nonce;
+    header.number = number;
     let mut sealed = Vec::with_capacity(BATCH_HEADER);
     header.push(&mut sealed);
     header.header_crc = crc32c::crc32c(sealed.get(..HEADER_CRC_AT).unwrap_or_default());

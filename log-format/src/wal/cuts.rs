@@ -25,8 +25,10 @@ pub(super) fn forget<D: Disk>(disk: &D, directory: &Path, upto: LogIndex) -> Res
 
 /// The last entry named by an intact header. Unreadable ones are ignored.
 fn last_named<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
-    let (length, mut at) = (file.length()?, 0_u64);
-    let (mut last, mut sector) = (LogIndex::default(), [0; SECTOR]);
+    let length = file.length()?;
+    let mut at = 0_u64;
+    let mut last = LogIndex::default();
+    let mut sector = [0; SECTOR];
     while at.saturating_add(BLOCK_BYTES) <= length {
         match file.read_at(at, &mut sector) {
             Err(error) if error.operation == Operation::Read => {}

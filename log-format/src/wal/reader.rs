@@ -113,7 +113,8 @@ impl<D: Disk> WalReader<D> {
     fn locate(&self, index: LogIndex) -> Result<(Span, Arc<D::File>), ReadError> {
         let held = self.index();
         held.locate(index).ok_or_else(|| {
-            let (first, last) = (held.base().index.next(), held.last().index);
+            let first = held.base().index.next();
+            let last = held.last().index;
             if index < first {
                 ReadError::Compacted { index, first }
             } else {

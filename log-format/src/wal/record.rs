@@ -169,7 +169,8 @@ pub(crate) fn read_body<'a>(header: &BatchHeader, body: &'a [u8]) -> Result<Cont
                 due = due.next();
             }
             Record::Entry(entry) => {
-                let (found, expected) = (entry.index, due);
+                let found = entry.index;
+                let expected = due;
                 return Err(ContentError::Index { ordinal, found, expected });
             }
             Record::ConfState(members) => conf_state = Some(members),
@@ -189,7 +190,8 @@ fn read_record<'a>(fields: &mut Fields<'a>, ordinal: u32) -> Result<Record<'a>, 
     let kind = fields.u8().ok_or(short)?;
     // Class and schema repeat the payload's, for cutting chapters. A reader of entries ignores
     // them.
-    let (_class, _schema) = (fields.u8().ok_or(short)?, fields.u16().ok_or(short)?);
+    let _class = fields.u8().ok_or(short)?;
+    let _schema = fields.u16().ok_or(short)?;
     let index = LogIndex::new(fields.u64().ok_or(short)?);
     let term = Term::new(fields.u64().ok_or(short)?);
     let length = usize::try_from(length).unwrap_or(usize::MAX);

@@ -148,7 +148,8 @@ impl<D: Disk> Spares<D> {
     /// written since: a header, by a process that ended before the rename.
     fn blank_bytes(&self, path: &Path) -> Result<Option<u64>, DiskError> {
         let file = self.disk.open(path, Access::Read)?;
-        let (bytes, sizes) = (file.length()?, self.options.first_file_bytes()..=self.options.file_bytes);
+        let bytes = file.length()?;
+        let sizes = self.options.first_file_bytes()..=self.options.file_bytes;
         if !sizes.contains(&bytes) || !bytes.is_multiple_of(BLOCK_BYTES) {
             return Ok(None);
         }

@@ -90,7 +90,8 @@ fn a_reader_keeps_to_its_byte_limit_but_gives_one_entry() {
     let mut wal = create(&disk);
     append(&mut wal, 1, &[entry(1, 1, 100), entry(2, 1, 100), entry(3, 1, 100)]).unwrap();
     let count = |max| {
-        let (from, until) = (LogIndex::new(1), LogIndex::new(4));
+        let from = LogIndex::new(1);
+        let until = LogIndex::new(4);
         wal.reader().entries(from, until, max).unwrap().len()
     };
     assert_eq!((count(0), count(100), count(199), count(200), count(u64::MAX)), (1, 1, 1, 2, 3));

@@ -101,7 +101,8 @@ fn check(header: FileHeader, sequence: WalSequence, length: u64) -> Result<FileH
         return Err(Evidence::FileNumber { found });
     }
     if header.file_bytes != length {
-        let (found, expected) = (length, header.file_bytes);
+        let found = length;
+        let expected = header.file_bytes;
         return Err(Evidence::Length { found, expected });
     }
     Ok(header)
@@ -163,11 +164,13 @@ impl<F: DiskFile> Walk<F> {
             return Ok(());
         }
         if header.previous_crc != self.tail.last_crc {
-            let (found, expected) = (header.previous_crc.into(), self.tail.last_crc.into());
+            let found = header.previous_crc.into();
+            let expected = self.tail.last_crc.into();
             return self.corrupt(opened.path, Evidence::Chain { found, expected });
         }
         if self.ending != Ending::Clean {
-            let (start, end) = (self.tail.offset, self.tail.header.file_bytes);
+            let start = self.tail.offset;
+            let end = self.tail.header.file_bytes;
             self.note_stray(start, end.saturating_sub(start));
         }
         self.enter(opened.file, opened.path, header);
@@ -187,7 +190,8 @@ impl<F: DiskFile> Walk<F> {
 
     /// The next file begins with another batch than the one expected here.
     fn refuse_successor(&mut self, path: PathBuf, header: &FileHeader) {
-        let (file, batch) = (header.sequence, header.first_batch);
+        let file = header.sequence;
+        let batch = header.first_batch;
         if self.tail.next < batch || self.due_was_begun() {
             let entries = match &self.ending {
                 Ending::Torn(damage) | Ending::Suspect(damage) | Ending::Corrupt(damage) => damage.entries,
@@ -197,16 +201,19 @@ impl<F: DiskFile> Walk<F> {
             damage.entries = entries;
             self.ending = Ending::Corrupt(Box::new(damage));
         } else {
-            let (found, expected) = (batch.get(), self.tail.next.get());
+            let found = batch.get();
+            let expected = self.tail.next.get();
             let mut damage = self.damage(Evidence::Chain { found, expected });
-            (damage.file, damage.offset) = (path, 0);
+            damage.file = path;
+            damage.offset = 0;
             self.ending = Ending::Corrupt(Box::new(damage));
         }
     }
 
     fn corrupt(&mut self, file: PathBuf, evidence: Evidence) -> Result<(), RecoverError> {
         let mut damage = self.damage(evidence);
-        (damage.file, damage.offset) = (file, 0);
+        damage.file = file;
+        damage.offset = 0;
         self.ending = Ending::Corrupt(Box::new(damage));
         Ok(())
     }
@@ -308,7 +315,8 @@ impl<F: DiskFile> Walk<F> {
             FileEnd::Suspect(evidence, header) => Ending::Suspect(damage(evidence, header)),
             FileEnd::Corrupt(evidence, header) => Ending::Corrupt(damage(evidence, header)),
             FileEnd::Newer { flags } => {
-                let (file, what) = (self.tail.path.clone(), format!("batch flags {flags:#06x}"));
+                let file = self.tail.path.clone();
+                let what = format!("batch flags {flags:#06x}");
                 return Err(RecoverError::Version { file, what });
             }
         };

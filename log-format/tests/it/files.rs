@@ -93,7 +93,8 @@ fn errors_name_the_file_and_the_operation() {
 }
 
 fn append(wal: &mut Wal<StdDisk>, index: u64) {
-    let (index, term) = (LogIndex::new(index), Term::new(1));
+    let index = LogIndex::new(index);
+    let term = Term::new(1);
     let entries = [LogEntry { index, term, kind: EntryKind::Normal, data: Vec::new() }];
     let hard_state = HardState { term, vote: None, commit: index };
     wal.append(&Batch { hard_state, entries: &entries, conf_state: None, durability: Durability::Sync })

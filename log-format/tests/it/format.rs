@@ -284,7 +284,8 @@ fn the_trees_are_those_of_the_page() {
         for (ordinal, event) in (0_u16..).zip(events.chunks(13)) {
             let class = usize::from(event[4]);
             let payload = payloads[class - 1].next().expect("a payload");
-            let (index, accepted_at) = (&entry[1..9], &envelope[38..46]);
+            let index = &entry[1..9];
+            let accepted_at = &envelope[38..46];
             let leaf = [index, &ordinal.to_le_bytes(), &event[..5], accepted_at, &event[5..], &payload];
             let field = page.fields("Trees", "s", if class == 3 { 16 } else { 0 });
             let whole = leaf.concat();
@@ -315,7 +316,8 @@ fn frames(name: &str) -> Vec<Vec<u8>> {
 
 #[test]
 fn every_golden_payload_can_be_taken_apart_by_the_page() {
-    let (page, payloads) = (Page::read(), payloads());
+    let page = Page::read();
+    let payloads = payloads();
     let seen: BTreeSet<_> =
         payloads.iter().flat_map(|payload| page.take_apart(payload).into_keys()).collect();
     assert!(Kind::ALL.len() <= payloads.len());
@@ -360,7 +362,8 @@ impl Page {
         let text =
             fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("FORMAT.md")).expect("the page");
         let mut sections: BTreeMap<String, Vec<Table>> = BTreeMap::new();
-        let (mut heading, mut is_in_table) = (String::new(), false);
+        let mut heading = String::new();
+        let mut is_in_table = false;
         for line in text.lines() {
             if let Some(title) = line.strip_prefix('#') {
                 title.trim_start_matches('#').trim().clone_into(&mut heading);
@@ -411,7 +414,8 @@ impl Page {
 
     fn take_apart(&self, Payload { name, kind, schema, bytes }: &Payload) -> Seen {
         let older = if *schema == kind.schema() { String::new() } else { format!(", schema {schema}") };
-        let (mut left, mut seen) = (bytes.as_slice(), Seen::new());
+        let mut left = bytes.as_slice();
+        let mut seen = Seen::new();
         self.take(&format!("{}{older}", kind.name()), &mut left, &mut seen);
         assert!(left.is_empty(), "{name}: {} bytes are not on the page", left.len());
         seen

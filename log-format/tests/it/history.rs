@@ -87,7 +87,9 @@ fn missing_entries_are_a_problem() {
 fn a_seal_that_the_log_does_not_say_and_a_false_witness_are_problems() {
     let mut host = Host::with_entries();
     let seal = host.seal(None, 12);
-    let (chapter, hash, one) = (seal.chapter, seal.hash(), HostId::new(1));
+    let chapter = seal.chapter;
+    let hash = seal.hash();
+    let one = HostId::new(1);
     host.record(Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced { host: one, key: [7; 32] })));
     host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed { chapter, seal: hash })));
     let witnessed = |signature| SealWitnessed { chapter, host: one, signature };
@@ -117,7 +119,8 @@ fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file()
     let length = host.disk.contents(&attack).unwrap().len() as u64;
     let free = || host.disk.space(data()).unwrap().free;
     // One stands in the middle of the chapter, one at its end.
-    let (middle, end) = (host.history(), host.history());
+    let middle = host.history();
+    let end = host.history();
     assert_eq!(told(&middle, 1, 2), host.written[..1]);
     assert_eq!(told(&end, 1, 13), host.written[..12]);
     let before = free();
@@ -230,9 +233,13 @@ fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
 
 #[test]
 fn no_changed_or_cut_file_passes_for_another_saved_state() {
-    let (disk, name) = (MemoryDisk::new(), Name { chapter: ChapterNumber::new(3), is_past: false });
-    let (frames, attacks) = ([b"model".to_vec(), b"views".to_vec()], b"attacks".to_vec());
-    let (last, erased, hash) = (LogIndex::new(9), LogIndex::new(2), state::hash(&frames));
+    let disk = MemoryDisk::new();
+    let name = Name { chapter: ChapterNumber::new(3), is_past: false };
+    let frames = [b"model".to_vec(), b"views".to_vec()];
+    let attacks = b"attacks".to_vec();
+    let last = LogIndex::new(9);
+    let erased = LogIndex::new(2);
+    let hash = state::hash(&frames);
     let header = Header { name, form: 1, level: Level::new(17), last, at: Timestamp::ZERO, erased, hash };
     state::write(&disk, data(), &header, frames.iter().chain([&attacks]).cloned().map(Ok)).unwrap();
     state::install(&disk, data(), name).unwrap();

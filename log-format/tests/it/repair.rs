@@ -24,7 +24,9 @@ const LAST: u64 = 12;
 #[test]
 fn every_byte_of_a_log_is_noticed_and_repaired_from_a_peer() {
     let log = Log::new();
-    let (mut repaired, mut scrubbed, mut torn) = (0, 0, 0);
+    let mut repaired = 0;
+    let mut scrubbed = 0;
+    let mut torn = 0;
     for file in &log.files {
         for byte in 0..FILE_BYTES {
             // All bits of it, or two.

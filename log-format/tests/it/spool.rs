@@ -42,7 +42,8 @@ fn spooled_records_come_back_in_order_after_a_power_cut() {
 fn a_group_costs_one_sync() {
     let (disk, mut spool) = fresh();
     spool.append(&[record(1, 10, true)]).unwrap();
-    let (syncs, writes) = (disk.syncs(), disk.writes());
+    let syncs = disk.syncs();
+    let writes = disk.writes();
     let records: Vec<_> = (2..=50).map(|sequence| record(sequence, 10, false)).collect();
     spool.append(&records).unwrap();
     assert_eq!((disk.syncs() - syncs, disk.writes() - writes), (1, 1));

@@ -143,8 +143,8 @@ pub(super) fn outcome_of<'a>(shown: Hosting<'a>, server: &'a Server, host: HostI
         let point = if let TaskKind::Takeover { point, .. } = task.work { Some(point) } else { None };
         return (outcome, point.and_then(|point| compute.point(server.id, point, to)));
     }
-    let (outage, is_leased) =
-        (compute.outage_of(server).map(|(outage, _)| outage), compute.is_leased(server) && compute.has_lease(server));
+    let outage = compute.outage_of(server).map(|(outage, _)| outage);
+    let is_leased = compute.is_leased(server) && compute.has_lease(server);
     match (compute.failover_of(server, shown.now), outage, compute.best_recovery(server)) {
         (_, None, _) if compute.is_answering(server.id) => (FailoverOutcome::StaysPluggedIn, None),
         (_, Some(OutageReason::Host), _) if shown.may_run_on(server) => (FailoverOutcome::Unknown, None),

@@ -29,7 +29,8 @@ impl ClusterView {
 }
 
 pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
-    let (about, settings) = (AlertTarget::cluster(), views.settings.current());
+    let about = AlertTarget::cluster();
+    let settings = views.settings.current();
     let watching = (settings.mode == EnforcementMode::Watch).then(|| {
         about.alert(
             AlertKind::WatchOnly,
@@ -101,6 +102,7 @@ fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
         (None, _) => return None,
     };
     let name = name.visible();
-    let (about, text) = (AlertTarget::named(SubjectKind::Feed, &name, &name), format!("feed {name}: {trouble}"));
+    let about = AlertTarget::named(SubjectKind::Feed, &name, &name);
+    let text = format!("feed {name}: {trouble}");
     Some(Alert { since, ..about.alert(AlertKind::FeedFailing, &text, "`palisade feeds list` shows it") })
 }

@@ -29,8 +29,8 @@ pub(super) fn find(
     findings: &mut Findings,
 ) {
     for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
-        let (name, kind) =
-            (&plan.schedule.name, if plan.is_replication() { "replication" } else { "backup" });
+        let name = &plan.schedule.name;
+        let kind = if plan.is_replication() { "replication" } else { "backup" };
         let about = AlertTarget::named(SubjectKind::Schedule, &format!("{kind}/{name}"), name);
         let command = if plan.is_replication() { "replication" } else { "backup job" };
         let remedy = format!("`palisade {command} show {name}` has its runs");
@@ -70,8 +70,10 @@ pub(super) fn find(
 
 /// The alert about the newest data that a server, which may be deleted, has left behind.
 fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
-    let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
-    let (name, host) = (&subject.name, shown.host_name(point.place.host));
+    let subject = shown.compute.subject_of(point);
+    let id = format!("{:.8}", point.id.to_string());
+    let name = &subject.name;
+    let host = shown.host_name(point.place.host);
     let removal = match shown.compute.server(point.server) {
         Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),
@@ -99,10 +101,12 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
 fn orphans(shown: Hosting<'_>) -> Option<Alert> {
     let all = shown.compute.orphans();
     let pools = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|(_, place)| place.pool.as_str())));
-    let (name, servers) = (pools.first()?, BTreeSet::from_iter(all.iter().map(|(server, _)| server)).len());
+    let name = pools.first()?;
+    let servers = BTreeSet::from_iter(all.iter().map(|(server, _)| server)).len();
     let whose = if servers == 1 { "a server".to_owned() } else { format!("{servers} servers") };
     let text = format!("Ceph keeps earlier data of {whose}, but no host has its pool: {}", pools.join(", "));
-    let (about, kind) = (AlertTarget::cluster(), AlertKind::CephOrphans);
+    let about = AlertTarget::cluster();
+    let kind = AlertKind::CephOrphans;
     let remedy = format!(
         "`palisade storage init --kind rbd --name {name}` with Ceph's files lets a host clean it up, and brings \
          the snapshots back. `palisade alerts dismiss {}` gives the data up, and leaves it in Ceph",
@@ -201,7 +205,8 @@ fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
 }
 
 fn of_server(shown: Hosting<'_>, server: &Server, findings: &mut Findings) {
-    let (about, name) = (AlertTarget::server(server), &server.profile.name);
+    let about = AlertTarget::server(server);
+    let name = &server.profile.name;
     let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {

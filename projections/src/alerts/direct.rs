@@ -173,7 +173,8 @@ impl DirectOutbox {
             let count = self.waiting.len();
             self.waiting.retain(|message| message.alert.id != alert.id || message.to != *to);
             if self.waiting.len() == count {
-                let (alert, to) = (alert.clone(), to.clone());
+                let alert = alert.clone();
+                let to = to.clone();
                 self.waiting.push(DirectMessage { alert, is_end, at, to, attempts: 0, due: at });
             }
         }

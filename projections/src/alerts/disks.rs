@@ -21,7 +21,8 @@ pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness,
         None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
         // An engine service of 0.2.0 says no more than that.
         Some(true) if liveness.flaws.is_empty() => {
-            let (host, pool) = (shown.host_name(place.host), &place.pool);
+            let host = shown.host_name(place.host);
+            let pool = &place.pool;
             let text = format!("{host}: a disk of the pool {pool} is missing or has errors");
             let remedy = "`systemctl restart palisade-engines` there lets this alert name it";
             findings.found.push(about.alert(AlertKind::PoolDiskFailing, &text, remedy));
@@ -31,7 +32,8 @@ pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness,
 }
 
 fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
-    let (about, host) = (AlertTarget::pool(*host, pool), shown.host_name(*host));
+    let about = AlertTarget::pool(*host, pool);
+    let host = shown.host_name(*host);
     let alert = |kind, text: String, remedy: String| about.alert(kind, &format!("{host}: {text}"), &remedy);
     let scrub = format!("`palisade storage scrub {pool} --host {host}`");
     let replace = |disk: &str| format!("run `palisade storage replace {pool} {disk} NEW-DISK --host {host}`");

@@ -28,7 +28,8 @@ pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, 
     let here = shown.compute.servers_by_priority(host).into_iter().filter(|server| server.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
     let mut outcomes: BTreeMap<(FailoverOutcome, bool), Vec<String>> = BTreeMap::new();
-    let (mut needs_force, mut may_need_person) = (false, false);
+    let mut needs_force = false;
+    let mut may_need_person = false;
     for server in &all {
         let (outcome, point) = outcome_of(shown, server, host);
         let since = shown.compute.unanswered_since(server.id).unwrap_or(since);

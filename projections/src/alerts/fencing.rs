@@ -28,7 +28,8 @@ fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
         (server.is_on && !compute.is_away(standby)).then_some((standby, network))
     };
     let (standby, network) = compute.servers_by_priority(host).into_iter().find_map(failed_test)?;
-    let (name, ServerNetwork { name: network, bridge, .. }) = (shown.host_name(host), network);
+    let name = shown.host_name(host);
+    let ServerNetwork { name: network, bridge, .. } = network;
     let text = format!(
         "{name} and {} do not receive each other's broadcasts on the network {network}; its gateway does not fence the \
          servers that they share, so these leave the network when {name} loses the majority and its standbys",

@@ -39,7 +39,8 @@ pub fn origin_of_fraud(shown: Hosting<'_>, alert: &Alert) -> Option<String> {
 }
 
 fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (AlertTarget, Option<&'a Server>) {
-    let (victim, address) = (noted.victim, noted.victim.to_string());
+    let victim = noted.victim;
+    let address = noted.victim.to_string();
     // A later holder of the address has nothing to do with these calls.
     let was_held = shown.compute.holder_of_address(victim).is_none_or(|(_, since)| since <= at);
     let name = shown.views.endpoints.of(victim).filter(|_| was_held).map(|named| named.name.visible());
@@ -49,7 +50,8 @@ fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (Aler
 }
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let (mut victims, mut alerts) = (BTreeSet::new(), BTreeMap::new());
+    let mut victims = BTreeSet::new();
+    let mut alerts = BTreeMap::new();
     let newest = recent(shown.views, shown.now).filter(|(_, noted)| victims.insert(noted.victim));
     for (at, noted) in newest.take(MAX_SYSTEMS) {
         let (about, server) = subject(shown, at, noted);

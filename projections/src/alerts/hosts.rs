@@ -71,7 +71,8 @@ fn own_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> 
 }
 
 fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
-    let (name, long_lease) = (&host.name, shown.long_lease_until(host.id));
+    let name = &host.name;
+    let long_lease = shown.long_lease_until(host.id);
     let alert = |text: &str, remedy: &str| Alert {
         since,
         ..AlertTarget::host(host.id, name).alert(
@@ -81,10 +82,8 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
         )
     };
     let running = || shown.compute.servers().filter(|server| server.is_on && server.place.host == host.id);
-    let (start, look) = (
-        "run `systemctl start palisade` there",
-        "check its power and its network, and `systemctl status palisade` there",
-    );
+    let start = "run `systemctl start palisade` there";
+    let look = "check its power and its network, and `systemctl status palisade` there";
     let alert = match (shown.compute.leases_of(host.id).policy.absence, long_lease) {
         (None, _) => alert("", look),
         (Some(LeaseAbsence::ShutDown), _) => alert(", since it was shut down", "start the host"),
@@ -147,8 +146,8 @@ fn engines(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Aler
 }
 
 fn disk(about: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
-    let (name, remedy) =
-        (about.name(), "make room on the disk of its data directory, or shorten the log's retention");
+    let name = about.name();
+    let remedy = "make room on the disk of its data directory, or shorten the log's retention";
     if status.disk == DiskState::Low {
         let text =
             format!("the disk of {name} is full; while it is the leader, the cluster refuses most changes");
@@ -196,7 +195,8 @@ fn countries(about: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Ale
 
 /// One alert for the systems that a host does not protect, and one for those without a good test.
 fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
-    let (mut unprotected, mut untested) = (Vec::new(), Vec::new());
+    let mut unprotected = Vec::new();
+    let mut untested = Vec::new();
     for (system, test) in &host.tests {
         let ended = format!("the test of {system} ended as {}", test.outcome.name());
         if test.outcome == TestOutcome::Unprotected {

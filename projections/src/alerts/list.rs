@@ -30,7 +30,8 @@ fn findings_about(
     only: Option<&[ServerId]>,
     now: Timestamp,
 ) -> Findings {
-    let (shown, mut findings) = (Hosting::new(views, now), Findings::default());
+    let shown = Hosting::new(views, now);
+    let mut findings = Findings::default();
     findings.found.extend(cluster::troubles(views, now));
     hosts::find(shown, cluster, &mut findings);
     failover::find(shown, &mut findings);
@@ -71,7 +72,8 @@ pub fn open_about(
     only: Option<&[ServerId]>,
     now: Timestamp,
 ) -> Vec<Alert> {
-    let (shown, log) = (Hosting::new(views, now), &views.mail.alerts);
+    let shown = Hosting::new(views, now);
+    let log = &views.mail.alerts;
     let mut alerts = findings_about(views, cluster, only, now).found;
     alerts.extend(cluster::no_leader(cluster));
     alerts.extend(hosts::unheard(shown, cluster));

@@ -152,7 +152,8 @@ pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>)
 
 /// The troubles that only this host can see. An open alert that it cannot judge now stays open.
 pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
-    let (this, mut findings) = (cluster.this, Findings::default());
+    let this = cluster.this;
+    let mut findings = Findings::default();
     findings.found.extend(failing_background_tasks(cluster, &facts.background_tasks));
     findings.found.extend(facts.authority_ends.and_then(|ends| authority(shown, cluster, ends)));
     audio::of_uplink(&AlertTarget::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
@@ -168,8 +169,8 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         findings.found.extend(address_conflict(server_record, &facts.foreign_machines));
     }
     for SystemFacts { about, phones } in &facts.systems {
-        let (listing, advice) =
-            ("the page Telephone systems lists the phones", "check that telephone system");
+        let listing = "the page Telephone systems lists the phones";
+        let advice = "check that telephone system";
         phones::find(System { about, listing, advice, is_out: false }, phones, &mut findings);
     }
     for alert in shown.views.mail.alerts.open().map(|open| &open.alert) {
@@ -286,7 +287,9 @@ fn of_server(
     has_pool_fault: bool,
     findings: &mut Findings,
 ) {
-    let (about, name, check) = (AlertTarget::server(server), &server.profile.name, shown.compute.required_check(server));
+    let about = AlertTarget::server(server);
+    let name = &server.profile.name;
+    let check = shown.compute.required_check(server);
     let off = off_network(shown.compute, server, facts.gauges.connection);
     if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
         // An outage is over once the server serves, not when it merely starts again or fails in
@@ -324,19 +327,15 @@ fn of_server(
     of_guest(shown, &about, facts, findings);
     audio::of_server(&about, &facts.audio, findings);
     of_limits(shown, server, &about, facts.gauges, findings);
-    let (listing, advice) = (
-        &format!("`palisade server phones {name}` lists the phones"),
-        &format!("`palisade server logs {name}` shows its output"),
-    );
+    let listing = &format!("`palisade server phones {name}` lists the phones");
+    let advice = &format!("`palisade server logs {name}` shows its output");
     phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
 }
 
 fn outage(about: &AlertTarget, server: &Server, facts: &ServerFacts, check: Option<&HealthCheckSetting>) -> Option<Alert> {
     let name = about.name();
-    let (output, restart) = (
-        format!("`palisade server logs {name}` shows its output"),
-        format!("`palisade server restart {name}` restarts it"),
-    );
+    let output = format!("`palisade server logs {name}` shows its output");
+    let restart = format!("`palisade server restart {name}` restarts it");
     Some(match facts.condition? {
         ServerCondition::Starting | ServerCondition::Running => return None,
         ServerCondition::Silent => {
@@ -396,7 +395,8 @@ fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findin
         findings.undecided.insert(about.id(AlertKind::OutOfMemory));
     }
     let is_recent = |kills: &&MemoryKills| {
-        let (ago, id) = (Duration::from_millis(kills.ago_millis), about.id(AlertKind::OutOfMemory));
+        let ago = Duration::from_millis(kills.ago_millis);
+        let id = about.id(AlertKind::OutOfMemory);
         ago < crate::times::DAY && !shown.views.mail.alerts.is_dismissed_since(&id, shown.now.before(ago))
     };
     findings.found.extend(facts.memory_kills.as_ref().filter(is_recent).map(|kills| {
@@ -444,7 +444,8 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
 }
 
 fn of_limits(shown: Hosting<'_>, server: &Server, about: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
-    let (name, log) = (about.name(), &shown.views.mail.alerts);
+    let name = about.name();
+    let log = &shown.views.mail.alerts;
     let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
         let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
         match fill {

@@ -115,7 +115,8 @@ pub(super) struct System<'a> {
 pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findings) {
     let System { about, listing, advice, is_out } = system;
     let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &facts.outcomes;
-    let (name, sides) = (about.name(), facts.sides());
+    let name = about.name();
+    let sides = facts.sides();
     let mut judge = |kind, side, outcome: Outcome<String>, remedy: &str| match outcome {
         Outcome::Works => {}
         Outcome::Fails(text) if side == Side::Block || (sides.contains(&side) && !is_out) => {

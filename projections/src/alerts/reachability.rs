@@ -8,7 +8,8 @@ use crate::read::Hosting;
 
 /// The forwards that a server lacks, and the command that gives them back.
 pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
-    let (name, lost) = (&server.profile.name, server.lost.outside()?);
+    let name = &server.profile.name;
+    let lost = server.lost.outside()?;
     let command = match server.forwards() {
         None => format!("`palisade server forward move {name} --at ADDRESS` restores them at that address"),
         Some(_) => format!("add others with `palisade server forward add {name}`"),
@@ -18,7 +19,8 @@ pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
 
 /// These names that a server lacks, and the command that gives one back.
 pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, String)> {
-    let (server, first) = (&server.profile.name, names.first()?);
+    let server = &server.profile.name;
+    let first = names.first()?;
     Some((
         format!("the certificate in {server} is not renewed for {}", names.join(", ")),
         format!("if that name should point there, run `palisade certificate add {first} --for {server}`"),

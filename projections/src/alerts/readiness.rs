@@ -47,7 +47,8 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
 }
 
 pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
-    let (compute, about) = (shown.compute, AlertTarget::cluster());
+    let compute = shown.compute;
+    let about = AlertTarget::cluster();
     let has_servers = compute.servers().next().is_some();
     // Most gaps of a cluster without defaults end when its last host is upgraded.
     let has_defaults = compute.defaults().is_some();

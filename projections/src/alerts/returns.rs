@@ -14,7 +14,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 }
 
 fn awaited_pool(shown: Hosting<'_>, host: HostId, Pool { name, location, .. }: &Pool) -> Option<Alert> {
-    let (compute, place) = (shown.compute, PoolRef { host, pool: name.clone() });
+    let compute = shown.compute;
+    let place = PoolRef { host, pool: name.clone() };
     let servers = || compute.servers().filter(|server| server.place == place);
     (servers().next().is_some() || compute.points_in_pools().any(|point| point.place == place))
         .then_some(())?;

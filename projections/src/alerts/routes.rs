@@ -35,7 +35,8 @@ pub fn move_warning_text(
     warning: MoveWarning,
     network: &ServerNetwork,
 ) -> String {
-    let (server, name) = (&server.profile.name, &network.name);
+    let server = &server.profile.name;
+    let name = &network.name;
     let join = format!("`palisade network set {name} --span on`");
     match warning {
         MoveWarning::PartsServers => format!(

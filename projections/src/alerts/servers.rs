@@ -62,7 +62,8 @@ fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &
 /// A forced new cluster removes hosts that still have servers.
 fn stranded(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
     (server.is_on && shown.compute.is_removed(server.place.host)).then(|| {
-        let (name, host) = (about.name(), shown.host_name(server.place.host));
+        let name = about.name();
+        let host = shown.host_name(server.place.host);
         let remedy = match shown.compute.best_recovery(server) {
             Some(_) => format!("keep {host} switched off, and run `palisade server takeover --all-of {host} --force --i-know-the-source-is-off`"),
             None => format!("it has no recovery point; run `palisade server remove {name}` and `palisade backup restore {name}`, or take it over at a site"),
@@ -87,7 +88,8 @@ fn filtered_packets(shown: Hosting<'_>, server: &Server, about: &AlertTarget) ->
     let mut packets = shown.compute.filtered_packets(server);
     let first = packets.next()?;
     let drops = server.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
-    let (name, verb) = (about.name(), if drops { "drops" } else { "would drop" });
+    let name = about.name();
+    let verb = if drops { "drops" } else { "would drop" };
     let more = packets.next().map_or("", |_| ", and others");
     let filter = if first.is_of_guard() { "host" } else { "anti-spoofing filter" };
     let text = format!("{name}: its {filter} {verb} {}{more}", filtered_text(first));
@@ -99,7 +101,8 @@ fn filtered_packets(shown: Hosting<'_>, server: &Server, about: &AlertTarget) ->
 }
 
 fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
-    let (host, pool) = (shown.host_name(place.host), &place.pool);
+    let host = shown.host_name(place.host);
+    let pool = &place.pool;
     let text = format!("{host}: the pool {pool} is nearly full");
     let remedy = if shown.compute.is_shared(place) {
         "Ceph has little room; see `ceph df`, and add disks or delete snapshots".to_owned()

@@ -92,7 +92,8 @@ impl Tracker {
 
     /// Compares one look with the log's alerts. It returns a change until the log has it.
     pub fn changes(&mut self, findings: &Findings, log: &Alerts, now: Timestamp) -> Changes {
-        let (before, mut waiting) = (std::mem::take(&mut self.found), Vec::new());
+        let before = std::mem::take(&mut self.found);
+        let mut waiting = Vec::new();
         for alert in &findings.found {
             let patience = AlertKind::of(alert).and_then(AlertKind::patience).unwrap_or(self.set_up_patience);
             let (first, mut due) = before.get(&alert.id).copied().unwrap_or((now, now.after(patience)));
@@ -117,7 +118,8 @@ impl Tracker {
             })
         };
         let mut raised = Vec::from_iter(waiting.iter().filter_map(begin));
-        let (before, mut ended) = (std::mem::take(&mut self.gone), Vec::new());
+        let before = std::mem::take(&mut self.gone);
+        let mut ended = Vec::new();
         let is_own = |alert: &&Alert| alert.reporter == self.reporter || findings.adopted.contains(&alert.id);
         for alert in log.open().map(|open| &open.alert).filter(is_own) {
             if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {

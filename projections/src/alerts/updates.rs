@@ -10,7 +10,8 @@ use crate::times::DAY;
 
 /// An alert lasts for a day, or until a later update of its server has come as far as its command.
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let (compute, mut judged) = (shown.compute, BTreeSet::new());
+    let compute = shown.compute;
+    let mut judged = BTreeSet::new();
     let recent = compute
         .batches()
         .rev()
@@ -24,7 +25,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at) {
             continue;
         }
-        let (name, id) = (&server.profile.name, batch.order.batch.to_string());
+        let name = &server.profile.name;
+        let id = batch.order.batch.to_string();
         findings.found.push(about.alert(
             AlertKind::UpdateFailed,
             &format!("the update of {name} has failed: {problem}"),

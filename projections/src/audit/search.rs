@@ -146,7 +146,9 @@ impl Index {
     pub fn find<L: Log>(&mut self, log: &L, query: &Query, hosts: &HostsView) -> Result<Found, L::Error> {
         let mut found =
             Found { records: Vec::new(), next: None, sealed_upto: sealed_upto(log), as_of: log.last() };
-        let (mut read, mut noted, mut bytes) = (0, 0, 0);
+        let mut read = 0;
+        let mut noted = 0;
+        let mut bytes = 0;
         let mut reached = Timestamp::MAX;
         let wanted = query.from..=query.upto.min(log.last());
         for span in in_order(Span::all(log, query.from, query.upto), query.order) {

@@ -43,8 +43,10 @@ pub(super) struct Summary {
 
 impl Summary {
     pub(super) fn of<'a>(entries: impl Iterator<Item = &'a Envelope>) -> Self {
-        let (mut hashes, mut lengths) = (BTreeSet::new(), BTreeSet::new());
-        let (mut first, mut last) = (Timestamp::MAX, Timestamp::ZERO);
+        let mut hashes = BTreeSet::new();
+        let mut lengths = BTreeSet::new();
+        let mut first = Timestamp::MAX;
+        let mut last = Timestamp::ZERO;
         for entry in entries {
             let envelope = &*original(entry);
             let Some(main) = main_event(envelope) else { continue };

@@ -52,7 +52,8 @@ fn old_entries_have_a_name_and_automatic_ones_the_system() {
 fn changes_have_the_value_before() {
     let flood = SettingChange::RuleMode { rule: Rule::Flood, mode: RuleMode::Off };
     let network = "10.0.0.0/24".parse().unwrap();
-    let (name, customer) = (Text::new(b"pbx"), Text::new(b"acme"));
+    let name = Text::new(b"pbx");
+    let customer = Text::new(b"acme");
     let named = Event::from(EndpointNamed { network, name, customer, by: ada() });
     let unnamed = Event::from(EndpointUnnamed { network, by: ada() });
     let role = |privilege: &str| Role {
@@ -142,14 +143,16 @@ fn check_pages(log: &Sparse) {
 
 #[test]
 fn a_search_among_ten_million_entries_reads_few_chapters() {
-    let (log, mut index) = (Sparse::of(611), Index::default());
+    let log = Sparse::of(611);
+    let mut index = Index::default();
     let mut check = |filter: Filter, records: usize, most_reads: usize| {
         log.reads.set(0);
         assert_eq!(log.search(&mut index, Query::onwards(LogIndex::new(1), filter)).len(), records);
         assert!(log.reads.get() <= most_reads, "{} spans were read", log.reads.get());
     };
     let about = |text| Filter { search_terms: Some(SearchTerm::parse(text)), ..Filter::default() };
-    let (since, until) = (Timestamp::from_seconds(8 * CHAPTER + 1), Timestamp::from_seconds(15 * CHAPTER));
+    let since = Timestamp::from_seconds(8 * CHAPTER + 1);
+    let until = Timestamp::from_seconds(15 * CHAPTER);
     check(Filter { since, until: Some(until), ..about("198.18.0.9") }, 2, 8);
     check(about("198.18.0.9"), 2, 612);
     check(about("198.18.1.9"), 1, 8);
@@ -162,7 +165,8 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
 
 #[test]
 fn a_quiet_customer_reads_no_chapter_of_others() {
-    let (mut log, mut index) = (Sparse::of(40), Index::default());
+    let mut log = Sparse::of(40);
+    let mut index = Index::default();
     let created = CustomerCreated { customer: "acme".into() };
     let mut accounts = Accounts::default();
     accounts.evolve(&AccountEvent::from(created.clone()), Timestamp::ZERO);
@@ -259,7 +263,8 @@ impl Log for Sparse {
 }
 
 fn last_record(entries: Vec<Vec<Event>>) -> Record {
-    let (mut values, mut last) = (Values::of_new_cluster(), None);
+    let mut values = Values::of_new_cluster();
+    let mut last = None;
     for (index, events) in (1..).zip(entries) {
         let mut envelope = envelope(index, events);
         Filter::default().hide(&mut envelope);
@@ -279,7 +284,8 @@ fn changes(record: &Record) -> String {
 }
 
 fn envelope(second: u64, events: Vec<Event>) -> Envelope {
-    let (accepted_at, (host, incarnation, sequence)) = (Timestamp::from_seconds(second), Default::default());
+    let accepted_at = Timestamp::from_seconds(second);
+    let (host, incarnation, sequence) = Default::default();
     let events =
         events.into_iter().map(|event| Recorded { observed_at: accepted_at, salt: Salt::default(), event });
     let origin = Origin { host, incarnation, sequence };
@@ -291,7 +297,9 @@ fn ada() -> Actor {
 }
 
 fn profile() -> Profile {
-    let (email, first_name, last_name) = ("ada@example.net".into(), "Ada".into(), "Lovelace".into());
+    let email = "ada@example.net".into();
+    let first_name = "Ada".into();
+    let last_name = "Lovelace".into();
     Profile { email, first_name, last_name, customers: vec!["acme".into()], ..Profile::default() }
 }
 

@@ -21,7 +21,8 @@ struct Log {
 impl Log {
     fn submit(&mut self, body: CommandBody) {
         self.seconds += 1;
-        let (number, now) = (self.seconds, START.after(Duration::from_secs(self.seconds)));
+        let number = self.seconds;
+        let now = START.after(Duration::from_secs(self.seconds));
         let is_observed = matches!(body, CommandBody::Observe(_));
         let sequence = OriginSequence::new(if is_observed { number } else { 0 });
         let origin = Origin { host: HostId::new(1), incarnation: Incarnation::new(1), sequence };
@@ -84,7 +85,8 @@ fn day() -> Log {
     log.attack("192.0.2.10", Rule::BadRegistrations, 10);
     log.attack("192.0.2.11", Rule::Sweep, 7);
     log.guess("192.0.2.30", 30);
-    let (network, expiry) = ("192.0.2.64/26".parse().unwrap(), Expiry::Never);
+    let network = "192.0.2.64/26".parse().unwrap();
+    let expiry = Expiry::Never;
     let items = vec![ListItem { network, expiry, note: Text::default() }];
     log.submit(CommandBody::ListNetworks { list: AddressList::Allow, items });
     log.attack("192.0.2.65", Rule::BadRegistrations, 10);

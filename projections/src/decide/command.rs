@@ -546,7 +546,8 @@ impl Command {
     pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
         let seen = denylist::Observer { host: self.origin.host, at: self.observed_at };
-        let (by, at) = (self.by.actor.clone(), now.log);
+        let by = self.by.actor.clone();
+        let at = now.log;
         match self.body.clone() {
             CommandBody::Observe(event) => Ok(denylist::observe(model, event, (id, seen), at)),
             CommandBody::BlockAddress { source, seconds, note } => {

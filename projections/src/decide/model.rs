@@ -148,7 +148,8 @@ impl Model {
                     self.endpoints.evolve(event, (index, at));
                 }
                 Event::Host(event) => {
-                    let (speaker, observed_at) = (envelope.origin.incarnation, *observed_at);
+                    let speaker = envelope.origin.incarnation;
+                    let observed_at = *observed_at;
                     self.evolve_host(event, EventContext { speaker, observed_at, accepted_at: at });
                 }
                 Event::Membership(event) => self.evolve_membership(event, at),

@@ -19,9 +19,11 @@ fn source(last: u8) -> IpAddr {
 }
 
 fn command(number: u8, body: CommandBody) -> Command {
-    let (host, incarnation) = (HostId::new(1), Incarnation::new(1));
+    let host = HostId::new(1);
+    let incarnation = Incarnation::new(1);
     let origin = Origin { host, incarnation, sequence: OriginSequence::new(0) };
-    let (id, observed_at) = (CommandId::new([number; 16]), Timestamp::from_seconds(1_000));
+    let id = CommandId::new([number; 16]);
+    let observed_at = Timestamp::from_seconds(1_000);
     Command { id, origin, observed_at, by: Caller::SYSTEM, body }
 }
 
@@ -102,9 +104,11 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
     model.addresses.blocks.release(source(1));
     let denied = |number: u32| IpNet::from(IpAddr::from((0x0b00_0000 + number).to_be_bytes()));
     let last = BlockReason::Manual { by: Actor::System, note: Text::default() };
-    let (reason, began) = (DenyReason::Threshold { blocks: 1, last }, model.last_accepted_at());
+    let reason = DenyReason::Threshold { blocks: 1, last };
+    let began = model.last_accepted_at();
     for number in 0..u32::try_from(MAX_DENIED).unwrap() {
-        let (network, reason) = (denied(number), reason.clone());
+        let network = denied(number);
+        let reason = reason.clone();
         let at = began.after(std::time::Duration::from_nanos(number.into()));
         model.addresses.deny(&AddressDenied { network, reason, until: None }, at);
     }
@@ -208,11 +212,13 @@ fn a_cluster_has_as_many_hosts_as_its_configuration_may_name() {
 #[test]
 fn a_loss_of_unknown_size_is_recorded() {
     let mut model = Model::default();
-    let (host, name) = (HostId::new(1), Text::new(b"sensor"));
+    let host = HostId::new(1);
+    let name = Text::new(b"sensor");
     let enrolled = CommandBody::EnrolHost { host, name, addresses: vec![source(250)], peer: None };
     take(&mut model, 1, enrolled).unwrap();
     let lost = |from, to| {
-        let (from, to) = (OriginSequence::new(from), OriginSequence::new(to));
+        let from = OriginSequence::new(from);
+        let to = OriginSequence::new(to);
         CommandBody::DropSpool(SpoolDropped { host, from, to, count: 0 })
     };
     assert_eq!(take(&mut model, 2, lost(3, 7)).unwrap().len(), 1);

@@ -286,10 +286,8 @@ impl FeedEntries {
             let own = self.networks.iter().filter(|network| is_of(network));
             own.map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127)).sum()
         };
-        let (v4, v6) = (
-            held(32, |network| matches!(network, IpNet::V4(_))),
-            held(128, |network| matches!(network, IpNet::V6(_))),
-        );
+        let v4 = held(32, |network| matches!(network, IpNet::V4(_)));
+        let v6 = held(128, |network| matches!(network, IpNet::V6(_)));
         (1_u128 << (32 - MOST_HELD)) < v4 || (1_u128 << (125 - MOST_HELD)) < v6
     }
 }

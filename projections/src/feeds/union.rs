@@ -120,7 +120,8 @@ impl Depths {
     }
 
     fn spans(&self, quorum: usize) -> Vec<Span> {
-        let (mut spans, mut begun) = (Vec::new(), None);
+        let mut spans = Vec::new();
+        let mut begun = None;
         for (from, depth) in &self.0 {
             match (begun, quorum <= *depth) {
                 (None, true) => begun = Some(*from),

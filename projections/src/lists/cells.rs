@@ -49,7 +49,8 @@ impl Cut {
 
 /// The cells of the first row, and the text behind that row.
 fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
-    let (mut row, mut rest) = (Vec::new(), text);
+    let mut row = Vec::new();
+    let mut rest = text;
     loop {
         let (cell, behind) = in_quotes(rest, separator).unwrap_or_else(|| {
             let (cell, behind) = rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
@@ -72,7 +73,8 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
             break place;
         }
     };
-    let (cell, behind) = (inner.get(..end)?.trim(), inner.get(end + 1..)?.trim_start_matches(' '));
+    let cell = inner.get(..end)?.trim();
+    let behind = inner.get(end + 1..)?.trim_start_matches(' ');
     let cell = if cell.contains('"') { cell.replace("\"\"", "\"").into() } else { cell.into() };
     (behind.is_empty() || behind.starts_with([separator, '\n'])).then_some((cell, behind))
 }
@@ -81,7 +83,8 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
 fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
     let mut cells: Vec<Option<Range<usize>>> = vec![None; columns.len()];
     for word in line.split_whitespace() {
-        let (place, start) = (span(line, word), offset(line, word));
+        let place = span(line, word);
+        let start = offset(line, word);
         let below = columns.iter().position(|column| column.start < place.end && place.start < column.end);
         let column = below.or_else(|| columns.iter().rposition(|column| column.start < place.end));
         if let Some(cell) = cells.get_mut(column.unwrap_or_default()) {

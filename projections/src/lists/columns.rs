@@ -252,7 +252,8 @@ impl Columns {
         for (text, named) in self.addresses.iter().filter_map(filled) {
             let verdict = self.verdict(row).or(named).or(around.verdict);
             let facts = Facts { end: end.clone(), note: self.note(row), verdict, set: around.set };
-            let (last, mask) = (cell(Role::Last).unwrap_or_default(), cell(Role::Mask).unwrap_or_default());
+            let last = cell(Role::Last).unwrap_or_default();
+            let mask = cell(Role::Mask).unwrap_or_default();
             let range = match address(text) {
                 Some(first) if !last.is_empty() => {
                     address(last).and_then(|last| AddressRange::new(first, last))

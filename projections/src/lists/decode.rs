@@ -43,7 +43,8 @@ const fn needs_cleaning(character: char) -> bool {
 
 /// The text without those characters and without a terminal's colour codes.
 fn cleaned(text: &str) -> String {
-    let (mut clean, mut characters) = (String::with_capacity(text.len()), text.chars().peekable());
+    let mut clean = String::with_capacity(text.len());
+    let mut characters = text.chars().peekable();
     let is_digit = |character: Option<char>| character.is_some_and(|character| character.is_ascii_digit());
     while let Some(character) = characters.next() {
         match character {

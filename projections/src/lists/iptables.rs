@@ -18,7 +18,8 @@ pub(super) fn is_line(line: &str) -> bool {
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     // The chain of a listing, and the column of its targets.
-    let (mut chain, mut target) = ("", None);
+    let mut chain = "";
+    let mut target = None;
     for line in content(text) {
         let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
         if let ["Chain", name, ..] = words.as_slice() {

@@ -34,7 +34,9 @@ fn length(text: &str) -> Option<usize> {
         let end = text.find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
         return Some(end.unwrap_or(text.len())).filter(|end| 0 < *end);
     }
-    let (mut open, mut quote, mut is_escaped) = (Vec::new(), None, false);
+    let mut open = Vec::new();
+    let mut quote = None;
+    let mut is_escaped = false;
     for (place, byte) in text.bytes().enumerate() {
         match (quote, byte) {
             (Some(_), _) if is_escaped => is_escaped = false,

@@ -48,7 +48,8 @@ pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
 }
 
 pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
-    let (second, mut around) = (second_column(head), Facts::default());
+    let second = second_column(head);
+    let mut around = Facts::default();
     for (place, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
         let (entry, facts) = match line.split_once('#') {
             Some((entry, text)) => {
@@ -105,11 +106,15 @@ fn first_range(text: &str) -> Option<(&str, AddressRange)> {
 }
 
 fn second_column(head: &str) -> Second {
-    let (mut pairs, mut lengths, mut lines, mut has_list) = (Vec::new(), 0, 0, false);
+    let mut pairs = Vec::new();
+    let mut lengths = 0;
+    let mut lines = 0;
+    let mut has_list = false;
     for line in content(head).filter_map(|line| line.split('#').next()) {
         let Some((word, range)) = first_range(line) else { continue };
         let mut rest = words(behind(line, word));
-        let (next, third) = (rest.next().unwrap_or_default(), rest.next().and_then(AddressRange::parse));
+        let next = rest.next().unwrap_or_default();
+        let third = rest.next().and_then(AddressRange::parse);
         lines += 1;
         match (range.single(), address(next)) {
             (Some(first), Some(mask)) if masked(first, mask).is_some() => {}

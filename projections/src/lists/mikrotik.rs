@@ -74,7 +74,8 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
         |name: &str| words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('=')).map(unquoted);
     let is_off = get("disabled").is_some_and(|value| value == "yes") || words.contains(&"remove");
     let verdict = facts.verdict.or(is_off.then_some(Verdict::Disabled));
-    let (note, list) = (get("comment").or(facts.note), get("list"));
+    let note = get("comment").or(facts.note);
+    let list = get("list");
     if let (Some(address), Some(list)) = (get("address"), list.as_deref()) {
         let end = get("timeout").map_or(End::Unsaid, |timeout| End::lasting(&timeout, None));
         return sink.word(at, &address, Facts { end, note, verdict, set: Some(list) });

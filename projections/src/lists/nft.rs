@@ -73,7 +73,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     for (operand, facts) in statements(text).filter_map(rule) {
         uses.add(split(operand, SIGNS).next().unwrap_or_default(), facts.verdict.unwrap_or(Verdict::Neither));
     }
-    let (mut set, mut has_addresses) = ("", true);
+    let mut set = "";
+    let mut has_addresses = true;
     for statement in statements(text) {
         let words: Vec<&str> = split(statement, SIGNS).skip_while(|word| *word == "nft").take(7).collect();
         let list = statement.split_once('{').map_or("", |(_, list)| list);

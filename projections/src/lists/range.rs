@@ -33,7 +33,8 @@ impl AddressRange {
     }
 
     pub(super) fn of(written: IpNet) -> Self {
-        let (network, address) = (canonical_network(written), written.addr().to_canonical());
+        let network = canonical_network(written);
+        let address = written.addr().to_canonical();
         let host = (address != network.addr()).then_some(address);
         Self { first: network.network(), last: network.broadcast(), host }
     }
@@ -74,7 +75,8 @@ impl AddressRange {
 
     /// Whether it begins and ends where networks do, which two unrelated addresses hardly ever do.
     pub(super) fn is_aligned(self) -> bool {
-        let (first, last) = (number(self.first), number(self.last));
+        let first = number(self.first);
+        let last = number(self.last);
         let is_network = self.networks().nth(1).is_none() && 7 <= last - first;
         is_network || (first & 0xff == 0 && last & 0xff == 0xff)
     }
@@ -90,7 +92,8 @@ fn whole(text: &str) -> Option<AddressRange> {
         return AddressRange::new(address, address);
     }
     if let Some((first, last)) = text.split_once(DASHES) {
-        let (first, last) = (address(first.trim())?, last.trim());
+        let first = address(first.trim())?;
+        let last = last.trim();
         return AddressRange::new(first, address(last).or_else(|| with_last_number(first, last))?);
     }
     if text.ends_with(".*") {

@@ -131,14 +131,16 @@ impl<'a> Sink<'a> {
             self.remark("times without a zone are read as UTC, and a date as the end of that day");
         }
         self.has_address = true;
-        let (line, note) = (self.line(at), facts.note.as_deref().or(facts.set));
+        let line = self.line(at);
+        let note = facts.note.as_deref().or(facts.set);
         let note = note.map(|note| head(note, LONGEST_NOTE));
         (self.take)(line, Ok(Entry { range, end: facts.end, is_end_assumed: self.are_ends_assumed, note }));
     }
 
     /// Reports a text that is no address.
     pub(super) fn unread(&mut self, at: &str, text: &str) {
-        let (line, text) = (self.line(at), quoted(text));
+        let line = self.line(at);
+        let text = quoted(text);
         self.first_unread.get_or_insert_with(|| (line, text.clone()));
         (self.take)(line, Err(Skip::NoAddress(text)));
     }
@@ -166,7 +168,8 @@ impl<'a> Sink<'a> {
 
     /// The line of a slice, from 1 on.
     pub(super) fn line(&mut self, at: &str) -> usize {
-        let ((known, line), offset) = (self.place, offset(self.text, at));
+        let (known, line) = self.place;
+        let offset = offset(self.text, at);
         let between = self.text.as_bytes().get(known.min(offset)..known.max(offset)).unwrap_or_default();
         let breaks = memchr::memchr_iter(b'\n', between).count();
         self.place = (offset, if known <= offset { line + breaks } else { line - breaks });

@@ -50,7 +50,8 @@ pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table
         }
     }
     let Some((Heading { line, names, below, .. }, cut, form)) = best else { return Ok(unnamed(text)) };
-    let (start, written) = (offset(text, line) + line.len(), line.trim().to_owned());
+    let start = offset(text, line) + line.len();
+    let written = line.trim().to_owned();
     Ok(Columns::named(&names, &below)?.map(|columns| Table { form, cut, columns, names: written, start }))
 }
 

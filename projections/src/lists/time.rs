@@ -152,7 +152,9 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
     let rest =
         text.trim_start_matches(|character: char| character.is_ascii_digit() || ":.".contains(character));
     let mut numbers = text.strip_suffix(rest)?.split([':', '.']).map(|number| number.parse::<u32>().ok());
-    let (hour, minute, second) = (numbers.next()??, numbers.next()??, numbers.next().unwrap_or(Some(0))?);
+    let hour = numbers.next()??;
+    let minute = numbers.next()??;
+    let second = numbers.next().unwrap_or(Some(0))?;
     let rest = rest.trim().to_ascii_uppercase();
     let (hour, zone) = match (rest.strip_prefix("AM"), rest.strip_prefix("PM")) {
         (Some(zone), _) => (hour % 12, zone),
@@ -174,8 +176,8 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
 /// `7 days`, `3h59m50.9s` or `1w2d03:04:05`. CrowdSec's negative ones are over.
 fn duration(text: &str) -> Option<Duration> {
     let is_number = |character: char| character.is_ascii_digit() || ":.".contains(character);
-    let (mut rest, mut seconds) =
-        (Some(text.trim_start_matches('-')).filter(|_| text.len() <= LONGEST)?, 0.0);
+    let mut rest = Some(text.trim_start_matches('-')).filter(|_| text.len() <= LONGEST)?;
+    let mut seconds = 0.0;
     while !rest.is_empty() {
         let (number, behind) =
             rest.split_at_checked(rest.find(|next| !is_number(next)).unwrap_or(rest.len()))?;

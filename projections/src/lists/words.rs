@@ -69,7 +69,8 @@ pub(super) fn split<'a>(text: &'a str, signs: &'static str) -> impl Iterator<Ite
         while rest.starts_with('#') {
             rest = rest.trim_start_matches(|character| character != '\n').trim_start_matches(is_space);
         }
-        let (mut is_quoted, mut is_escaped) = (false, false);
+        let mut is_quoted = false;
+        let mut is_escaped = false;
         let end = rest.find(|character: char| {
             is_quoted = character != '\n' && is_quoted != (character == '"' && !is_escaped);
             is_escaped = character == '\\' && !is_escaped;

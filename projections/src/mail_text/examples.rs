@@ -43,7 +43,9 @@ const HOUR: Duration = Duration::from_secs(3_600);
 fn outage(now: Timestamp) -> OutageRecord {
     let subject = Subject { id: ServerId::default(), name: "pbx1".to_owned(), customer: "acme".to_owned() };
     let [from, copied] = [28, 106].map(|seconds| now.before(Duration::from_secs(seconds)));
-    let (host, cause, lost_since) = (Default::default(), OutageCause::HostDown, Some(copied));
+    let host = Default::default();
+    let cause = OutageCause::HostDown;
+    let lost_since = Some(copied);
     let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
     OutageRecord {
         outage: ServerOutage { subject, host, cause, is_observed: true, from, task: None, lost_since },
@@ -58,7 +60,8 @@ impl Writer<'_> {
     pub fn example(&self, name: &str, now: Timestamp) -> Option<RenderedMail> {
         let [email, person] = ["ana@example.net", "Ana Example"].map(str::to_owned);
         let user = Person { id: UserId::default(), email, name: person, customers: Vec::new() };
-        let (token, token_name) = (ApiTokenId::parse("Ex4mple7")?, "monitoring");
+        let token = ApiTokenId::parse("Ex4mple7")?;
+        let token_name = "monitoring";
         let [server, target, reason] =
             ["pbx1", "offsite", "the target has no space left"].map(|text| Text::new(text.as_bytes()));
         let yesterday = self.calendar.day_of(now).before(1);
@@ -79,7 +82,8 @@ impl Writer<'_> {
             "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
             "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
             "token-created" => {
-                let (name, restrictions) = (token_name.to_owned(), TokenRestrictions::default());
+                let name = token_name.to_owned();
+                let restrictions = TokenRestrictions::default();
                 of_account(ApiTokenCreated { user, token, name, hash: [0; 32], restrictions }.into())?
             }
             "token-ends" => self.token_ends((token, token_name), now.after(72 * HOUR), now),
@@ -130,7 +134,9 @@ pub(super) fn guessing() -> AttackObserved {
 }
 
 fn block(now: Timestamp) -> Event {
-    let (rule, attack, evidence) = (Rule::BadRegistrations, AttackKind::Register, Evidence::Proven);
+    let rule = Rule::BadRegistrations;
+    let attack = AttackKind::Register;
+    let evidence = Evidence::Proven;
     Event::from(AddressBlocked {
         block: BlockId::default(),
         source: ATTACKER,

@@ -70,7 +70,8 @@ impl Writer<'_> {
     }
 
     fn full_pool_mail(&self, judged: &PoolJudged, at: Timestamp) -> RenderedMail {
-        let (pool, host) = (visible(&judged.place.pool), self.host_name(judged.place.host));
+        let pool = visible(&judged.place.pool);
+        let host = self.host_name(judged.place.host);
         let lead = format!(
             "The pool {pool} on {host} is nearly full, so its servers may soon be unable to write. \
              Grow the pool, or move a server to another host."
@@ -107,7 +108,8 @@ impl Writer<'_> {
 
     fn lost_snapshot_mail(&self, entry: &Envelope, lost: &RecoveryPointLost, at: Timestamp) -> RenderedMail {
         let (title, what, page) = purpose_words_and_page(&lost.purpose);
-        let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
+        let name = visible(&lost.subject.name);
+        let host = self.host_name(lost.place.host);
         let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::RecoveryPointLost).count();
         let lead = format!(
             "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."

@@ -39,8 +39,10 @@ impl DayOfAttacks {
 
     /// The same for the attacks that match a filter.
     pub fn count_only(log: AttackLog, filter: AttackFilter, calendar: Calendar, day: Day) -> Self {
-        let (since, until) = (calendar.start_of(day), calendar.start_of(day.next()));
-        let (mut attacks, mut rows) = (0, BTreeMap::new());
+        let since = calendar.start_of(day);
+        let until = calendar.start_of(day.next());
+        let mut attacks = 0;
+        let mut rows = BTreeMap::new();
         for row in log.into_rows(filter.within(Some(since), Some(until)), AttackOrder::Oldest) {
             attacks += 1;
             let key = (row.source, row.attack, row.victim);
@@ -60,8 +62,8 @@ impl DayOfAttacks {
 impl Writer<'_> {
     /// The mail with the summary of a day, dated `at`.
     pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> RenderedMail {
-        let (title, when) =
-            ("Daily Attack Summary", format!("{} ({})", day.describe(), self.calendar.name()));
+        let title = "Daily Attack Summary";
+        let when = format!("{} ({})", day.describe(), self.calendar.name());
         let mail = if found.attacks == 0 {
             self.new_mail(title, at, format!("No attacks occurred on {when}."))
                 .with_subject_detail(&format!("no attacks on {day}"))

@@ -86,7 +86,8 @@ fn a_summary_counts_its_own_day_and_stays_small() {
     let mut views = views();
     let calendar = Calendar::of(&views.mail.notifications);
     let day = Day::parse("2026-10-25").unwrap();
-    let (start, end) = (calendar.start_of(day), calendar.start_of(day.next()));
+    let start = calendar.start_of(day);
+    let end = calendar.start_of(day.next());
     let moment = std::time::Duration::from_nanos(1);
     let during = (0..3_000).map(|number| (start.after(moment * number), number.max(4)));
     for (at, number) in

@@ -67,7 +67,8 @@ fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunC
                 vlan: None,
             })
         });
-        (definition.nic, definition.more_addresses) = (nics.next(), nics.collect());
+        definition.nic = nics.next();
+        definition.more_addresses = nics.collect();
     }
     definition.outside = None;
     definition.isolate();

@@ -38,9 +38,12 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         pools: [StoreKind::Btrfs, StoreKind::Qcow2].map(pool).into(),
     };
     let [name, customer, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
-    let (range, gateway) = ("10.1.0.0/24".parse().unwrap_or_default(), [10, 1, 0, 1].into());
-    let (key, secret_hash) = (Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }, [2; 32]);
-    let (id, policy) = (PairingId::new([3; 16]), SourceChange::default());
+    let range = "10.1.0.0/24".parse().unwrap_or_default();
+    let gateway = [10, 1, 0, 1].into();
+    let key = Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() };
+    let secret_hash = [2; 32];
+    let id = PairingId::new([3; 16]);
+    let policy = SourceChange::default();
     let invitation =
         NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, customer: None, policy };
     let mut model = Model::default();
@@ -76,11 +79,10 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
 
 /// Returns whether the command was accepted.
 fn submit(model: &mut Model, body: CommandBody) -> bool {
-    let (index, now) = (model.applied().next(), Timestamp::from_seconds(1_800_000_000));
-    let (id, origin) = (
-        CommandId::new(u128::from(index.get()).to_le_bytes()),
-        Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },
-    );
+    let index = model.applied().next();
+    let now = Timestamp::from_seconds(1_800_000_000);
+    let id = CommandId::new(u128::from(index.get()).to_le_bytes());
+    let origin = Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
     let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
     let Ok(Decision::Events(events)) = decide(model, &command, now) else { return false };
     let envelope = command.envelope(events, model, now, &mut Default::default);

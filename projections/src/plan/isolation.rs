@@ -24,7 +24,8 @@ pub struct ClusterPorts {
 /// give equal values.
 pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
     let own_networks = compute.networks().filter(|network| compute.is_own(network) == Some(true));
-    let (mut hosts, mut peer_ports) = (cluster.addresses, cluster.peer_ports);
+    let mut hosts = cluster.addresses;
+    let mut peer_ports = cluster.peer_ports;
     if compute.networks().any(|network| compute.has_tunnel(network)) {
         peer_ports.insert(NetworkRouting::PORT);
         hosts.extend(compute.engine_hosts().map(|host| IpAddr::from(tunnel_address(host))));

@@ -105,7 +105,8 @@ impl Lapses {
     }
 
     fn has_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
-        let (host, elected) = (server.place.host, leader.since);
+        let host = server.place.host;
+        let elected = leader.since;
         #[cfg(bug = "new_leader_trusts_its_silence")]
         let elected = match log_format::planted::is_on("new_leader_trusts_its_silence") {
             true => Duration::ZERO,
@@ -120,7 +121,8 @@ impl Lapses {
     }
 
     fn has_long_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
-        let (host, wait) = (server.place.host, compute.wait_after_stop(server));
+        let host = server.place.host;
+        let wait = compute.wait_after_stop(server);
         let seen = self.seen.get(&host).filter(|seen| seen.0 == compute.leases_of(host).since);
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
     }
@@ -128,7 +130,8 @@ impl Lapses {
     /// Whether a server is likely off the network since its host has stalled, or its engine service
     /// is down. That is no proof, so its takeover waits for the lease once more.
     fn is_unplugged(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
-        let (host, has_passed) = (server.place.host, |wait, since| wait <= leader.log_now.since(since));
+        let host = server.place.host;
+        let has_passed = |wait, since| wait <= leader.log_now.since(since);
         compute.host(host).is_some_and(|known| {
             let lease = Duration::from_secs(known.lease_seconds.into());
             (!known.is_answering && has_passed(compute.wait_after_renewal(server), known.failed_at))

@@ -219,7 +219,8 @@ impl Leases {
                 self.unrenewed_since.get_or_insert(at.now);
                 effects.push(Effect::Confirm);
             } else {
-                (self.outcome, self.unrenewed_since) = (None, None);
+                self.outcome = None;
+                self.unrenewed_since = None;
             }
         }
     }
@@ -292,7 +293,8 @@ impl Leases {
 
     /// Takes the terms over from an earlier process, or tells the cluster that this one stops.
     fn report_absence(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
-        let (HostLeases { policy, since }, seconds) = (at.compute.leases_of(self.host), self.seconds(at));
+        let HostLeases { policy, since } = at.compute.leases_of(self.host);
+        let seconds = self.seconds(at);
         if !self.has_policy(at.compute) {
             return;
         }
@@ -315,7 +317,9 @@ impl Leases {
     }
 
     fn renew(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
-        let (known, seconds, mut lists) = (at.compute.leases_of(self.host), self.seconds(at), self.lists(at));
+        let known = at.compute.leases_of(self.host);
+        let seconds = self.seconds(at);
+        let mut lists = self.lists(at);
         let promised = if known.policy.seconds == 0 { seconds } else { seconds.min(known.policy.seconds) };
         // The lease counts from before the confirmation, so it ends before any later takeover has
         // waited.
@@ -342,8 +346,8 @@ impl Leases {
                 false => leaving.failed_attempts.saturating_add(1),
             };
         }
-        let (policy, asked) =
-            (at.compute.leases_of(self.host).policy, promises::questions(at.compute, &lists.renewed));
+        let policy = at.compute.leases_of(self.host).policy;
+        let asked = promises::questions(at.compute, &lists.renewed);
         let may_ask = self.owns_policy(at.compute) && self.leaving.is_none() && policy.absence.is_none();
         let seconds = self.seconds(at).min(policy.seconds);
         if may_ask && policy.unplugs && !asked.is_empty() {
@@ -383,7 +387,8 @@ impl Leases {
     /// Takes the long lease once the log has this process's own report of its stop. The lease
     /// counts from before that report, so it ends before any host has waited for it.
     fn finish_leaving(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
-        let (known, lists) = (at.compute.leases_of(self.host), || self.lists(at));
+        let known = at.compute.leases_of(self.host);
+        let lists = || self.lists(at);
         let Some(leaving) = &self.leaving else { return false };
         let is_logged = known.policy.absence == Some(leaving.absence);
         let reported = leaving.reported.filter(|(replaced, _)| is_logged && *replaced != known.since);

@@ -39,7 +39,8 @@ impl Manifests<'_> {
 
     /// The manifest of the snapshot that a job has taken and is copying.
     pub fn of_copy(self, task: &Task) -> Option<Manifest> {
-        let (server, taken) = (self.compute.server(task.server()?)?, task.result_of(Step::Snapshot)?);
+        let server = self.compute.server(task.server()?)?;
+        let taken = task.result_of(Step::Snapshot)?;
         Some(Manifest {
             point: Some(task.point()),
             answers_sip: taken.output.has_answered(),

@@ -145,7 +145,8 @@ impl Meter {
             Some((boot, uptime)) if boot == clocks.boot => clocks.uptime.saturating_sub(uptime),
             Some(_) | None => clocks.wall.since(self.open.until).min(clocks.uptime),
         };
-        let (lead, (known, left)) = (clocks.wall.since(self.proven_time().after(passed)), self.doubt);
+        let lead = clocks.wall.since(self.proven_time().after(passed));
+        let (known, left) = self.doubt;
         let has_jumped = known + CLOCK_TOLERANCE < lead;
         let left = if has_jumped { lead.min(LONGEST_DOUBT) } else { left.saturating_sub(passed) };
         self.doubt =
@@ -162,7 +163,8 @@ impl Meter {
         calendar: Calendar, first_open: Day,
     ) {
         let last = BTreeMap::from_iter(std::mem::take(&mut self.last));
-        let (is_first, now) = (self.open.until == Timestamp::ZERO, clocks.wall);
+        let is_first = self.open.until == Timestamp::ZERO;
+        let now = clocks.wall;
         let from = now.before(self.follow(clocks));
         self.open.take_back_after(calendar.day_of(now).max(first_open).0, now);
         let shares = shares(from, now, calendar, first_open);
@@ -248,7 +250,8 @@ impl Share {
 /// The days between two moments, each with its share of that time.
 fn shares(from: Timestamp, now: Timestamp, calendar: Calendar, first_open: Day) -> Vec<(u32, Share)> {
     let day_of = |at: Timestamp| calendar.day_of(at).0;
-    let (today, whole) = (day_of(now).max(first_open.0), now.since(from).as_nanos().max(1));
+    let today = day_of(now).max(first_open.0);
+    let whole = now.since(from).as_nanos().max(1);
     let first = day_of(from).max(first_open.0).max(today.saturating_sub(MAX_DAYS));
     let passed = |day: u32| calendar.start_of(Day(day)).since(from).as_nanos().min(whole);
     let share = |day: u32| Share {

@@ -144,7 +144,8 @@ impl Reconciler {
 
     /// Goes on with copies alone, after the servers have stopped for a shutdown.
     pub fn copy_last_writes(&mut self) {
-        (self.is_stopping, self.copies_last_writes) = (false, true);
+        self.is_stopping = false;
+        self.copies_last_writes = true;
     }
 
     /// Tells the cluster why the process stops. It may end once [`Leases::has_left`] holds.
@@ -199,7 +200,8 @@ impl Reconciler {
             self.observed = Some((at.compute.revision(), asked));
             return self.follow_plan(at, wanted, effects);
         }
-        (self.observed, self.is_observing) = (Some((at.compute.revision(), at.now)), true);
+        self.observed = Some((at.compute.revision(), at.now));
+        self.is_observing = true;
         effects.push(Effect::Observe);
     }
 
@@ -239,7 +241,8 @@ impl Reconciler {
     fn follow_plan(&mut self, at: HostContext<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
         let by_name = BTreeMap::from_iter(wanted.iter().map(|planned| (&planned.name, planned)));
         self.actions.retain(|name, (known, stage)| {
-            let (wanted, is_power) = (by_name.get(name), matches!(name, ActionKey::Power(_)));
+            let wanted = by_name.get(name);
+            let is_power = matches!(name, ActionKey::Power(_));
             match stage {
                 Stage::Runs
                     if wanted.map_or(!is_power, |wanted| is_shorter_stop(&wanted.action, &known.action)) =>
@@ -334,7 +337,8 @@ impl Reconciler {
             match action_after_renewal(planned, renewal, at, is_alone).filter(|_| is_wanted) {
                 Some(action) => {
                     self.running.take_if(|_| !is_part_of_copy(&action));
-                    (planned.action, *stage) = (action, Stage::Runs);
+                    planned.action = action;
+                    *stage = Stage::Runs;
                     effects.push(Effect::Run(Box::new(planned.clone())));
                 }
                 None => *stage = Stage::Rests(at.now + SHORT_RETRY_DELAY),

@@ -39,7 +39,8 @@ pub enum RemoteStep {
 
 /// The work of a job's current step; `None` if that needs neither a repository nor a site.
 pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> {
-    let (compute, step) = (manifests.compute, task.step()?);
+    let compute = manifests.compute;
+    let step = task.step()?;
     if let Some(dataset) = &task.repository {
         return repository_request(manifests, task)
             .map(|request| RemoteStep::InRepository(dataset.clone(), request));
@@ -82,7 +83,9 @@ fn transfer(compute: &Compute, task: &Task, point: RecoveryPointId, base: Option
 }
 
 fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<RepositoryRequest> {
-    let (compute, step, pool) = (manifests.compute, task.step()?, task.at.pool.clone());
+    let compute = manifests.compute;
+    let step = task.step()?;
+    let pool = task.at.pool.clone();
     if step == Step::Tidy {
         let state = compute.repository(task.repository.as_ref()?)?;
         let expired = state.expired.keys().copied().collect();

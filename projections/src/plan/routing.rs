@@ -46,7 +46,8 @@ pub fn routing(
     let all = compute.servers_with_address().take_while(|_| !tunnelled.is_empty());
     let hosts = BTreeMap::from_iter(all.map(|(address, server)| (address, server.place.host)));
     let network = |network: &ServerNetwork| {
-        let (routing, range) = (compute.routing_of(network), network.range);
+        let routing = compute.routing_of(network);
+        let range = network.range;
         let servers = hosts
             .range(range.network()..=range.broadcast())
             .map(|(address, host)| (*address, *host))
@@ -120,7 +121,8 @@ fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Op
 /// The addresses that should lead to a host, by the priority of their servers.
 pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     let claim = |(address, holder): (IpAddr, &Holder)| {
-        let (server, network) = (compute.server(holder.server)?, compute.network_with(address)?);
+        let server = compute.server(holder.server)?;
+        let network = compute.network_with(address)?;
         let behind = compute.servers_behind(address).filter(|other| other.place.host == host);
         let own = if server.profile.has_address(address) {
             network

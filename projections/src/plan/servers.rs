@@ -300,8 +300,8 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
     if matches!(task.work, TaskKind::Rollback { .. }) {
         return returning_transfer(compute, task);
     }
-    let (server, to) =
-        (task.server()?, task.work.target().filter(|_| compute.host_with_blocking_leftover(task).is_none())?);
+    let server = task.server()?;
+    let to = task.work.target().filter(|_| compute.host_with_blocking_leftover(task).is_none())?;
     let common = || {
         let mut there = compute.points_of(server).iter().filter(|point| point.place == *to);
         there.rfind(|point| compute.point(server, point.id, &task.at).is_some()).map(|point| point.id)
@@ -378,7 +378,8 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     if task.host() != host && compute.may_outwait_target(task) {
         // The machine runs at the target under a lease there, which is not renewed from now on.
         let mut there = compute.server(task.server()?)?.clone();
-        (there.place, there.is_on) = (task.work.target()?.clone(), true);
+        there.place = task.work.target()?.clone();
+        there.is_on = true;
         let lapsed = Report::Step { task: task.id, step, failures: task.failures, result: Ok(Output::Lapsed) };
         return Some(PlannedAction {
             after: takeover_wait(compute, &there),
@@ -421,7 +422,8 @@ fn repository_step(task: &Task, step: Step) -> Option<Action> {
 
 /// The action of a step that only a shared pool has, or that differs there.
 fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
-    let (own, server) = (|| epoch_token(compute, task.server()?), || compute.server(task.server()?));
+    let own = || epoch_token(compute, task.server()?);
+    let server = || compute.server(task.server()?);
     let order = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
             let make = SharedRequest::MakePool(task.at.pool.clone(), ceph.0.clone(), Password(String::new()));
@@ -465,7 +467,8 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
 
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each step")]
 fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
-    let (own, server) = (|| epoch_token(compute, task.server()?), || compute.server(task.server()?));
+    let own = || epoch_token(compute, task.server()?);
+    let server = || compute.server(task.server()?);
     let order = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { kind, site }) => {
             EngineRequest::MakePool { name: task.at.pool.clone(), kind: *kind, site: site.clone() }
@@ -561,7 +564,8 @@ fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
 
 /// What a live move brings to its target. The source sends a machine only for such a move.
 pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
-    let (server, to) = (compute.server(task.server()?)?, task.work.target()?);
+    let server = compute.server(task.server()?)?;
+    let to = task.work.target()?;
     let epoch_token = EpochToken { server: server.id, epoch: task.epoch };
     Some(LiveMove { from: task.at.host, epoch_token, definition: run_config(compute, &server.profile, &to.pool) })
 }
@@ -593,7 +597,8 @@ pub(super) const fn restore_test_epoch_token(task: &Task) -> EpochToken {
 }
 
 fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
-    let (epoch_token, of) = (EpochToken { server: task.server()?, epoch: task.epoch }, task.reads()?);
+    let epoch_token = EpochToken { server: task.server()?, epoch: task.epoch };
+    let of = task.reads()?;
     let from = |point: RecoveryPointId| Contents::Point { of, point };
     let (epoch_token, contents, secret) = match &task.work {
         TaskKind::Create { source, password, .. } => {
@@ -650,7 +655,8 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
     let config = |nic: &Nic, NicAddress { network, address }: &NicAddress| {
         let network = compute.network(network)?;
         let address = compute.with_prefix(network, *address)?;
-        let (bridge, awaits_bridge) = (Some(network.bridge.clone()), compute.awaits_bridge(network));
+        let bridge = Some(network.bridge.clone());
+        let awaits_bridge = compute.awaits_bridge(network);
         Some(NicConfig {
             bridge,
             awaits_bridge,
@@ -694,7 +700,8 @@ fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Runnin
     if tasks.any(Task::controls_start_and_stop) {
         return None;
     }
-    let (epoch_token, known) = (EpochToken { server: server.id, epoch: server.epoch }, &server.condition.0);
+    let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
+    let known = &server.condition.0;
     let is_shared = compute.is_shared(&server.place);
     let tell = |condition| Action::Report(Report::Condition { server: server.id, generation: server.generation, condition });
     let action = match (server.is_on, running, server.profile.nics.first()) {

@@ -7,8 +7,8 @@ use log_format::ids::{Epoch, HostId, ServerId};
 use crate::decide::{Compute, Task, Server};
 
 fn attachment(epoch_token: EpochToken, place: &PoolRef, profile: &ServerSpec) -> Attachment {
-    let (pool, disk_bytes) =
-        (place.pool.clone(), ServerOption::disk_bytes(&profile.options).copied().unwrap_or(0));
+    let pool = place.pool.clone();
+    let disk_bytes = ServerOption::disk_bytes(&profile.options).copied().unwrap_or(0);
     Attachment { epoch_token, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
 }
 

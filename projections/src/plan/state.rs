@@ -256,7 +256,8 @@ mod tests {
 
     #[test]
     fn a_spent_recovery_code_does_not_come_back() {
-        let (id, secret) = (UserId::default(), Sealed { key: SecretId::new([1; 16]), bytes: vec![2] });
+        let id = UserId::default();
+        let secret = Sealed { key: SecretId::new([1; 16]), bytes: vec![2] };
         let user = Person { id, email: String::new(), name: String::new(), customers: Vec::new() };
         let enrolled = |recovery_codes| TotpEnrolled {
             user: user.clone(),

@@ -190,8 +190,8 @@ impl Watch {
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
         let news = |server: &Server| {
-            let (known, is_down) =
-                (logged.get(&server.id).copied(), compute.down_since(server.place.host).is_some());
+            let known = logged.get(&server.id).copied();
+            let is_down = compute.down_since(server.place.host).is_some();
             let answer = match watch_status(server) {
                 // An answer during a short pause of the pings is not worth an entry.
                 Some(message) => message.answers.filter(|answers| !answers || is_down || known.is_some()),

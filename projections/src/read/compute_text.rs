@@ -24,8 +24,8 @@ const fn why(cause: PurgeCause) -> &'static str {
 }
 
 fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
-    let (name, length) =
-        (named(&outage.subject.name), format_seconds(until.since(outage.from).as_secs().max(1)));
+    let name = named(&outage.subject.name);
+    let length = format_seconds(until.since(outage.from).as_secs().max(1));
     let lost = outage.lost_since.map(|since| format!("; its changes after {} are missing", moment(since)));
     match outage.is_observed {
         _ if *until <= outage.from => format!("{name} has served all along."),
@@ -70,11 +70,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The network {}{vlan} gives {gives}, and is open to {others}.", named(&set.name))
         }
         ComputeEvent::CustomerListed(listed) => {
-            let (network, list) = (crate::address::shown(&listed.network), listed.list.name());
+            let network = crate::address::shown(&listed.network);
+            let list = listed.list.name();
             format!("{network} is on the {list}list of {}.", named(&listed.customer))
         }
         ComputeEvent::CustomerDelisted(delisted) => {
-            let (network, list) = (crate::address::shown(&delisted.network), delisted.list.name());
+            let network = crate::address::shown(&delisted.network);
+            let list = delisted.list.name();
             format!("{network} was removed from the {list}list of {}.", named(&delisted.customer))
         }
         ComputeEvent::CustomerUnblocked(unblocked) => {
@@ -283,8 +285,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The network {} {is} offered to {customer}.", named(&offered.name))
         }
         ComputeEvent::UsageRecorded(recorded) => {
-            let (servers, day) =
-                (counted(recorded.servers.len() as u64, "server"), crate::decide::Day(recorded.day));
+            let servers = counted(recorded.servers.len() as u64, "server");
+            let day = crate::decide::Day(recorded.day);
             format!("The usage of {servers} of {} on {day} was recorded.", host(recorded.host))
         }
         ComputeEvent::LimitsImposed(imposed) => {
@@ -370,7 +372,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The {what} of {} were read.", named(&read.system))
         }
         ComputeEvent::DefaultsSet(set) => {
-            let (every, failover) = (set.defaults.copy_every(), set.defaults.failover.name());
+            let every = set.defaults.copy_every();
+            let failover = set.defaults.failover.name();
             let backups = set.defaults.backup.dataset().map_or("off".to_owned(), |name| named(name));
             format!(
                 "The defaults are: replication {every}, failover {failover}, backups {backups}, restore \
@@ -424,7 +427,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::PoolJudged(judged) => {
             let state = if judged.is_nearly_full { "is nearly full" } else { "has room again" };
             let [free, total] = [judged.free_bytes, judged.total_bytes].map(format_bytes);
-            let (pool, host) = (named(&judged.place.pool), host(judged.place.host));
+            let pool = named(&judged.place.pool);
+            let host = host(judged.place.host);
             format!("The pool {pool} of {host} {state}: {free} of {total} are free.")
         }
         ComputeEvent::SnapshotRemoved(removed) => {
@@ -657,11 +661,13 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::RecoveryPointKept(kept) => {
-            let (name, purpose) = (named(&kept.point.profile.name), purpose_text(&kept.point.purpose));
+            let name = named(&kept.point.profile.name);
+            let purpose = purpose_text(&kept.point.purpose);
             format!("A snapshot of {name} is kept on {} as {purpose}.", host(kept.point.place.host))
         }
         ComputeEvent::RecoveryPointLost(lost) => {
-            let (name, purpose) = (named(&lost.subject.name), purpose_text(&lost.purpose));
+            let name = named(&lost.subject.name);
+            let purpose = purpose_text(&lost.purpose);
             format!("A snapshot of {name} that was kept as {purpose} is gone from {}.", host(lost.place.host))
         }
         ComputeEvent::RecoveryPointMeasured(measured) => {
@@ -732,7 +738,8 @@ fn task_phrase(task: TaskId) -> String {
 }
 
 fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> String {
-    let (new, old) = (after.addresses_beyond(before).next(), before.addresses_beyond(after).next());
+    let new = after.addresses_beyond(before).next();
+    let old = before.addresses_beyond(after).next();
     let mac = after.nics.iter().zip(&before.nics).find(|(now, then)| now.mac != then.mac);
     let what = match (new, old, mac) {
         _ if after.name != before.name => format!("is now called {}", named(&after.name)),

@@ -105,7 +105,8 @@ mod tests {
     use crate::block_table::network_of;
 
     fn entry(event: Event) -> Envelope {
-        let (observed_at, salt) = (Timestamp::default(), Salt::default());
+        let observed_at = Timestamp::default();
+        let salt = Salt::default();
         let origin = Origin {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),

@@ -121,7 +121,8 @@ impl HostsView {
                 did(by, &format!("made {} {what}{}", self.name(*host), words(note)))
             }
             HostEvent::ModeSet(HostModeSet { host, mode, by, note }) => {
-                let (name, note) = (self.name(*host), words(note));
+                let name = self.name(*host);
+                let note = words(note);
                 let what = match mode {
                     EnforcementMode::Watch => format!("excluded {name} from protection{note}"),
                     EnforcementMode::Block => format!("included {name} in protection again{note}"),
@@ -147,7 +148,8 @@ impl HostsView {
             }
             TestOutcome::SilentAfterwards => "it was still silent after the block ended",
         };
-        let (host, tester) = (self.name(*host), self.name(*tester));
+        let host = self.name(*host);
+        let tester = self.name(*tester);
         capital(&format!("{tester} tested whether {host} protects {system}: {what}{}.", words(detail)))
     }
 
@@ -386,13 +388,11 @@ fn denylist(event: &DenylistEvent) -> String {
             did(by, &format!("allowed {} {}{}", shown(network), lasting(*until), words(note)))
         }
         DenylistEvent::AddressDelisted(AddressDelisted { list, network, cause }) => {
-            let (network, list) = (
-                shown(network),
-                match list {
+            let network = shown(network);
+            let list = match list {
                     AddressList::Allow => "allowlist",
                     AddressList::Deny => "denylist",
-                },
-            );
+                };
             match cause {
                 ReleaseCause::Expired => format!("The entry {network} on the {list} ended."),
                 ReleaseCause::Manual { by } => did(by, &format!("removed {network} from the {list}")),

@@ -44,7 +44,8 @@ impl TextFilter {
     /// Matches exactly this address.
     pub(super) fn address(address: IpAddr) -> Self {
         let address = canonical(address);
-        let (needle, network) = (address.to_string(), Some(address.into()));
+        let needle = address.to_string();
+        let network = Some(address.into());
         Self { needle, address: Some(address), network, dotted: None }
     }
 

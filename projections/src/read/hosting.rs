@@ -81,8 +81,8 @@ impl<'a> Hosting<'a> {
             .compute
             .plans_of(server)
             .filter(|plan| !plan.is_replication() && self.compute.copies(plan, server));
-        let (goal, newest) =
-            (plans.map(|plan| plan.goal(server, self.now)).min(), self.backups(server).next_back());
+        let goal = plans.map(|plan| plan.goal(server, self.now)).min();
+        let newest = self.backups(server).next_back();
         goal.zip(newest).is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
     }
 

@@ -34,7 +34,8 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
             format!("Message {} was not sent: {}.", failed.attempt.message, quoted(&failed.reason))
         }
         MailEvent::Deferred(deferred) => {
-            let (message, seconds) = (deferred.attempt.message, deferred.seconds);
+            let message = deferred.attempt.message;
+            let seconds = deferred.seconds;
             format!("Message {message} waits for {seconds} s: {}.", quoted(&deferred.reason))
         }
         MailEvent::AlertMailsChosen(chosen) => format!(

@@ -158,7 +158,8 @@ impl ReadModels {
     }
 
     fn evolve_event(&mut self, position: Position, envelope: &Envelope, recorded: &Recorded) {
-        let (index, at) = (position.index, envelope.accepted_at);
+        let index = position.index;
+        let at = envelope.accepted_at;
         let Recorded { observed_at, salt: _, event } = recorded;
         self.mail.evolve(event, &self.accounts, index, at);
         self.known_sources.evolve(event, index, at);
@@ -171,7 +172,8 @@ impl ReadModels {
                 self.summary.count_attack(observed.attack, at);
             }
             Event::Attack(AttackEvent::Noted(noted)) => {
-                let (host, observed_at) = (envelope.origin.host, *observed_at);
+                let host = envelope.origin.host;
+                let observed_at = *observed_at;
                 self.notes.add(NoteRow { id: position, at, observed_at, host, noted: noted.clone() });
             }
             Event::Attack(AttackEvent::AuthFailuresCounted(_)) => {} // Not yet an attack.

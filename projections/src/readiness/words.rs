@@ -52,7 +52,8 @@ impl GapKind {
 impl Gap<'_> {
     /// What is wrong, with the cause that a host has found.
     pub fn reason(&self, shown: Hosting<'_>) -> String {
-        let (compute, reason) = (shown.compute, self.kind.reason());
+        let compute = shown.compute;
+        let reason = self.kind.reason();
         let servers = self.servers.iter().filter(|_| self.kind == GapKind::StandbyUnreached);
         let standbys = servers.filter_map(|server| unreached_standby(compute, server));
         let causes = BTreeMap::from_iter(standbys).into_iter().map(|(host, network)| {

@@ -24,7 +24,8 @@ fn traced() -> (String, Folded) {
 
 #[test]
 fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
-    let ((text, folded), frames) = (traced(), ["model", "views"]);
+    let (text, folded) = traced();
+    let frames = ["model", "views"];
     if std::env::var_os("UPDATE_GOLDEN").is_some() && RELEASED_FORM.checked_add(1) == Some(FORM) {
         fs::write(golden(FORM, "txt"), &text).unwrap();
         for (ending, frame) in frames.into_iter().zip(folded.hashed_frames().unwrap()) {

@@ -111,7 +111,8 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
             repeated = (numbers.below(4) == 0).then(|| numbers.attack());
         }
         fixture.now = fixture.now.after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
-        let (index, at) = (LogIndex::new(entry), fixture.now);
+        let index = LogIndex::new(entry);
+        let at = fixture.now;
         let observed_at = Timestamp::from_nanos(at.nanos() + 500_000 - numbers.below(1_000_000));
         let mut events = Vec::new();
         if erased == Some(entry) {
@@ -140,7 +141,9 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
 fn names() -> KnownNames {
     let mut views = ReadModels::default();
     for (index, network, customer) in [(1, "10.1.35.4/30", "Bank"), (2, "10.1.35.5/32", "")] {
-        let (name, customer, by) = (Text::new(b"PBX"), Text::new(customer.as_bytes()), Actor::System);
+        let name = Text::new(b"PBX");
+        let customer = Text::new(customer.as_bytes());
+        let by = Actor::System;
         let named = EndpointNamed { network: network.parse().unwrap(), name, customer, by };
         let at = Timestamp::from_seconds(index);
         views.evolve(LogIndex::new(index), &envelope(1, at, vec![recorded(at, named.into())]));
@@ -201,7 +204,8 @@ fn counted<K: Ord>(rows: &[&AttackRow], key: impl Fn(&AttackRow) -> K) -> Vec<(K
 fn sources(rows: &[&AttackRow]) -> Vec<SourceRow> {
     let of = |source: IpAddr, attacks: usize| {
         let rows: Vec<_> = rows.iter().filter(|row| row.source == source).collect();
-        let (first, last) = (rows[0].at, rows[rows.len() - 1]);
+        let first = rows[0].at;
+        let last = rows[rows.len() - 1];
         let kinds = rows.iter().map(|row| row.attack).collect();
         SourceRow { source, country: last.country, attacks, first, last: last.at, kinds }
     };
@@ -229,7 +233,8 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
         by(Dimension::UserAgent),
         shared(counted(expected, |row| Shared::UserAgent(row.user_agent.clone())))
     );
-    let (found, all) = (log.by_source(filter, page), sources(expected));
+    let found = log.by_source(filter, page);
+    let all = sources(expected);
     assert_eq!(found.total, all.len());
     assert_eq!(found.items, all.into_iter().skip(page.skip).take(page.take).collect::<Vec<_>>());
     let hour = Duration::from_secs(3_600);

@@ -85,8 +85,8 @@ impl Cluster {
     fn at_level(level: Level) -> Self {
         let mut cluster = Self { world: World::new(), pbx: ServerId::default(), credential: None };
         for (number, host) in (1..).zip([ONE, TWO, THREE]) {
-            let (name, addresses) =
-                (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
+            let name = Text::new(format!("host{host}").as_bytes());
+            let addresses = vec![[10, 1, 0, 100 + number].into()];
             cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
         }
         cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
@@ -212,8 +212,8 @@ impl Cluster {
     /// Adds a host like the first three.
     fn add_host(&mut self, number: u8) -> HostId {
         let host = HostId::new(number.into());
-        let (name, addresses) =
-            (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
+        let name = Text::new(format!("host{host}").as_bytes());
+        let addresses = vec![[10, 1, 0, 100 + number].into()];
         self.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
         self.report(host, Report::Capabilities(Some(capabilities()), 20));
         self.promise(host, None);
@@ -329,7 +329,8 @@ impl Cluster {
 }
 
 fn capabilities() -> HostCapabilities {
-    let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+    let engine = EngineKind::Lxc;
+    let kind = StoreKind::Btrfs;
     HostCapabilities {
         engines: vec![(engine, None), (EngineKind::Qemu, None)],
         stores: vec![(kind, None)],
@@ -372,7 +373,8 @@ fn set_decoys_in_lan() -> ComputeCommand {
 }
 
 fn clone_of(original: ServerId, name: &str) -> ComputeCommand {
-    let (name, nic) = (name.to_owned(), NicRequest::default());
+    let name = name.to_owned();
+    let nic = NicRequest::default();
     ComputeCommand::Clone(NewClone {
         with_trunks: false,
         original,
@@ -418,7 +420,8 @@ fn replication(schedule: Schedule, is_new: bool, mode: FailoverMode, max_age: Op
 
 /// The dataset `vault` on the third host, and its job `nightly`.
 fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
-    let (name, place) = ("vault".to_owned(), PoolRef { host: THREE, pool: "main".to_owned() });
+    let name = "vault".to_owned();
+    let place = PoolRef { host: THREE, pool: "main".to_owned() };
     let schedule =
         Schedule { name: "nightly".to_owned(), destination: Destination::Dataset(name.clone()), ..geo(1) };
     [

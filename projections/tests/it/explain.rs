@@ -76,7 +76,8 @@ fn an_explanation_names_administrators_and_their_notes() {
         said(&world, "192.0.2.200"),
         "192.0.2.200 is blocked with its network 192.0.2.0/24 until an administrator unblocks it because administrator \"ada\" denied it."
     );
-    let (source, note) = (address(ATTACKER), Text::default());
+    let source = address(ATTACKER);
+    let note = Text::default();
     world.submit(CommandBody::BlockAddress { source, seconds: Some(60), note }).unwrap();
     assert_eq!(
         said(&world, ATTACKER),
@@ -87,7 +88,8 @@ fn an_explanation_names_administrators_and_their_notes() {
 #[test]
 fn an_explanation_names_why_an_address_is_never_blocked() {
     let mut world = World::new();
-    let (host, addresses) = (HostId::new(7), vec![address("10.0.0.7")]);
+    let host = HostId::new(7);
+    let addresses = vec![address("10.0.0.7")];
     let name = Text::new(b"alpha");
     world.submit(CommandBody::EnrolHost { host, name, addresses, peer: None }).unwrap();
     assert_eq!(

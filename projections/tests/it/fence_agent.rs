@@ -23,8 +23,10 @@ fn address(last: u8) -> IpAddr {
 }
 
 fn orders(host: u64, mode: Option<WatchMode>) -> Orders {
-    let (name, guest) = ("lan".to_owned(), "192.0.2.9/24".parse().unwrap());
-    let (holder, epoch) = (HostId::new(1), Epoch::new(1));
+    let name = "lan".to_owned();
+    let guest = "192.0.2.9/24".parse().unwrap();
+    let holder = HostId::new(1);
+    let epoch = Epoch::new(1);
     let watched = mode.map(|mode| WatchedServer {
         server: PBX,
         holder,
@@ -95,7 +97,8 @@ impl Pair {
         if self.gate.is_open(now) && (0..10).any(|_| self.chance(link)) {
             self.gate.renewed_at = now;
         }
-        let (mut own, mut sent) = (Vec::new(), Vec::new());
+        let mut own = Vec::new();
+        let mut sent = Vec::new();
         self.source.tick(&self.held(), now, &mut own);
         self.target.tick(&[], now, &mut sent);
         for act in sent {
@@ -126,7 +129,8 @@ fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
     pair.source.order(&orders(1, None), at(1));
     pair.target.order(&orders(2, Some(WatchMode::ClaimIfSilent)), at(1));
     for step in 1..60 * SECOND {
-        let (link, now) = (step.checked_sub(BEGIN).map_or(100, &link), at(step));
+        let link = step.checked_sub(BEGIN).map_or(100, &link);
+        let now = at(step);
         pair.step(link, now);
         if pair.target.findings(now).watch_statuses.iter().any(|message| message.is_fenced) {
             pair.target.order(&orders(2, Some(WatchMode::Replace)), now);
@@ -160,7 +164,8 @@ fn a_bad_link_leaves_the_server_on_the_network_once() {
 
 #[test]
 fn an_agent_that_was_frozen_reports_no_lost_gateway_until_its_probes_go_unanswered() {
-    let (mut agent, at) = (Agent::default(), Duration::from_secs);
+    let mut agent = Agent::default();
+    let at = Duration::from_secs;
     let gateways = |agent: &Agent, now| {
         Vec::from_iter(agent.findings(now).paths.into_iter().map(|(_, path)| path.gateway))
     };

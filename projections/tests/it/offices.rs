@@ -210,7 +210,8 @@ fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
     assert!(world.dropped().is_empty());
 
     world.guess("2001:db8:7:1::1", PBX6, Scope::Prefix(48)).unwrap();
-    let (wide, member) = ("2001:db8:7::/48".parse().unwrap(), "2001:db8:7:ff00::9");
+    let wide = "2001:db8:7::/48".parse().unwrap();
+    let member = "2001:db8:7:ff00::9";
     let sentence = world.views.explain(ip(member), None, world.now).sentence();
     assert!(world.plan.blocked_nets.contains(&wide) && sentence.contains("2001:db8:7::/48"), "{sentence}");
     world.unblock(member);
@@ -220,7 +221,9 @@ fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
 impl World {
     fn with_mail(mut self) -> Self {
         let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
-        let (port, encryption, ehlo_name) = (465, Encryption::Tls, String::new());
+        let port = 465;
+        let encryption = Encryption::Tls;
+        let ehlo_name = String::new();
         let server = MailServer {
             host,
             port,

@@ -148,7 +148,8 @@ fn observations_are_remembered_by_one_number_per_incarnation() {
 #[test]
 fn a_hosts_first_key_fixes_its_incarnation() {
     let mut world = World::new();
-    let (name, addresses) = (Text::new(b"seven"), Vec::new());
+    let name = Text::new(b"seven");
+    let addresses = Vec::new();
     let host = HostId::new(7);
     world.submit(CommandBody::EnrolHost { host, name, addresses, peer: None }).unwrap();
     let incarnation = |world: &World| world.model.members().last().unwrap().incarnation;
@@ -173,7 +174,8 @@ fn a_hosts_first_key_fixes_its_incarnation() {
 #[test]
 fn a_gap_in_observation_numbers_is_accepted_and_counted() {
     let mut world = World::new();
-    let (host, incarnation) = (HostId::new(7), Incarnation::new(1));
+    let host = HostId::new(7);
+    let incarnation = Incarnation::new(1);
     for sequence in [1, 2, 9] {
         let command = world.command(7, sequence, attack(source(1), Evidence::Proven, Sanction::Block));
         world.carry_out(command).unwrap();

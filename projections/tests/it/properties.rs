@@ -252,11 +252,13 @@ fn check_plans(world: &World) {
 
 /// The usual order of a list, which is kept, has the same rows as a search through it.
 fn check_pages(world: &World) {
-    let (view, applied) = (&world.views.denylist, world.views.applied());
+    let view = &world.views.denylist;
+    let applied = world.views.applied();
     // The log's time may be ahead of the clock, and what has ended by it is not in order any more.
     let now = world.now.max(world.views.last_accepted_at());
     let page = Page { skip: 1, take: 3 };
-    let (order, text) = (SortOrder::Descending, None);
+    let order = SortOrder::Descending;
+    let text = None;
     for as_of in [applied, LogIndex::new(applied.get() / 2)] {
         let sort = DenylistSort::Since;
         let query = DenylistQuery { text, attack: None, sanction: None, as_of, sort, order, page };
@@ -400,7 +402,8 @@ proptest! {
         steps.iter().for_each(|step| take(&mut world, step));
         let (before, after) = world.log.split_at(at.min(world.log.len()));
         let (model, views) = replay(before);
-        let (mut model, mut views): (Model, ReadModels) = (taken_up(&model), taken_up(&views));
+        let mut model: Model = taken_up(&model);
+        let mut views: ReadModels = taken_up(&views);
         for (index, envelope) in after {
             model.evolve(*index, envelope);
             views.evolve(*index, envelope);

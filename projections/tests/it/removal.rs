@@ -88,7 +88,8 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
     };
     match prng.below(8) {
         0 | 1 => {
-            let (seconds, note) = (Some(seconds.unwrap_or(60_000)), Text::default());
+            let seconds = Some(seconds.unwrap_or(60_000));
+            let note = Text::default();
             let body = CommandBody::BlockAddress { source: address, seconds, note };
             if world.submit(body).is_ok() {
                 rules.blocked.push((address, end(world, seconds)));
@@ -145,7 +146,9 @@ fn live(plan: &FirewallPlan, now: Timestamp) -> FirewallPlan {
 #[test]
 fn removing_a_rule_never_disables_another_one() {
     for seed in 0..1_000 {
-        let (mut world, mut rules, mut prng) = (World::new(), Rules::default(), Prng(seed));
+        let mut world = World::new();
+        let mut rules = Rules::default();
+        let mut prng = Prng(seed);
         let mut steps = Vec::new();
         for _ in 0..30 {
             steps.push(step(&mut world, &mut rules, &mut prng));
@@ -158,7 +161,8 @@ fn removing_a_rule_never_disables_another_one() {
                 let rows = world.views.denylist.rows_of(address, now).count();
                 assert!(!is_due || 0 < rows, "seed {seed}: no row says why {address} is dropped");
             }
-            let (kept, whole) = (live(&world.plan, now), desired(&world.model, THIS, now));
+            let kept = live(&world.plan, now);
+            let whole = desired(&world.model, THIS, now);
             assert_eq!(kept, whole, "seed {seed}: change by change, and whole, after {steps:#?}");
         }
         let (model, views) = replay(&world.log);
@@ -178,8 +182,10 @@ fn remove(network: IpNet) -> CommandBody {
 fn a_block_applies_again_when_the_denial_before_it_is_removed() {
     let source: IpAddr = "203.0.113.50".parse().unwrap();
     for network in ["203.0.113.0/24", "203.0.113.50/32"] {
-        let (mut world, network) = (World::new(), network.parse().unwrap());
-        let (seconds, note) = (Some(604_800), Text::default());
+        let mut world = World::new();
+        let network = network.parse().unwrap();
+        let seconds = Some(604_800);
+        let note = Text::default();
         submit(&mut world, CommandBody::BlockAddress { source, seconds, note });
         submit(&mut world, list(AddressList::Deny, network, None, b""));
         submit(&mut world, remove(network));
@@ -191,7 +197,8 @@ fn a_block_applies_again_when_the_denial_before_it_is_removed() {
 #[test]
 fn a_released_address_leaves_the_other_blocks_of_its_network_alone() {
     let mut world = World::new();
-    let (base, member): (IpAddr, IpAddr) = ("2001:db8::".parse().unwrap(), "2001:db8::7".parse().unwrap());
+    let base: IpAddr = "2001:db8::".parse().unwrap();
+    let member: IpAddr = "2001:db8::7".parse().unwrap();
     world.observe(1, attack(base, Evidence::Proven, Sanction::Block));
     let CommandBody::Observe(AttackEvent::Observed(mut observed)) =
         attack(member, Evidence::Proven, Sanction::Block)
@@ -218,7 +225,8 @@ fn blocked(world: &World, events: &[Event]) -> Option<(u32, u64)> {
 
 #[test]
 fn a_released_address_is_a_new_one() {
-    let (mut world, source) = (World::new(), "203.0.113.50".parse().unwrap());
+    let mut world = World::new();
+    let source = "203.0.113.50".parse().unwrap();
     for strike in 1..=2 {
         let events = world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
         assert_eq!(blocked(&world, &events).map(|(strike, _)| strike), Some(strike));

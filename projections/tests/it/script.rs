@@ -92,7 +92,8 @@ fn attack_with(body: CommandBody, options: &[&str]) -> Step {
     let CommandBody::Observe(AttackEvent::Observed(mut observed)) = body else {
         panic!("{body:?} is no attack")
     };
-    let (mut host, mut late_seconds) = (1, 0);
+    let mut host = 1;
+    let mut late_seconds = 0;
     for option in options {
         match option.split_once('=').unwrap() {
             ("port", port) => observed.scope = Scope::AddressPort(port.parse().unwrap()),
@@ -212,7 +213,8 @@ fn cluster_command(words: &[&str]) -> CommandBody {
 }
 
 fn set_mode(host: &str, mode: EnforcementMode, note: &str) -> CommandBody {
-    let (host, note) = (host_of(host), Text::new(note.as_bytes()));
+    let host = host_of(host);
+    let note = Text::new(note.as_bytes());
     CommandBody::SetHostMode(HostModeSet { host, mode, by: administrator(), note })
 }
 
@@ -282,15 +284,16 @@ fn told(outcome: Result<Vec<Event>, Rejection>, now: Timestamp) -> Vec<String> {
 
 fn member_text(world: &World, member: &Member) -> String {
     let Member { host, peer, incarnation: _, role, is_active } = member;
-    let (peer, activity) =
-        (peer.map(|peer| peer.to_string()), if *is_active { "active" } else { "inactive" });
+    let peer = peer.map(|peer| peer.to_string());
+    let activity = if *is_active { "active" } else { "inactive" };
     let key = world.model.host_key(*host).map(|[first, ..]| first);
     format!("{host} at {} {} {activity} key {key:?}", peer.as_deref().unwrap_or("-"), role.name())
 }
 
 fn chapter_text((number, chapter): (ChapterNumber, &Chapter)) -> String {
     let Chapter { last, cut_at: _, seal, witnesses, is_rolled_up } = chapter;
-    let (seal, witnesses) = (seal.map(|[first, ..]| first), witnesses.iter().map(|host| host.get()));
+    let seal = seal.map(|[first, ..]| first);
+    let witnesses = witnesses.iter().map(|host| host.get());
     let witnesses: Vec<u64> = witnesses.collect();
     format!("{number} up to {last} seal {seal:?} witnesses {witnesses:?} rolled up {is_rolled_up}")
 }

@@ -31,7 +31,8 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new() -> Self {
-        let (model, now) = (Model::default(), Timestamp::parse("2026-01-02T00:00:00Z").unwrap());
+        let model = Model::default();
+        let now = Timestamp::parse("2026-01-02T00:00:00Z").unwrap();
         Self {
             plan: desired(&model, THIS, now),
             model,
@@ -126,7 +127,8 @@ impl World {
 }
 
 pub(crate) fn replay(log: &[(LogIndex, Envelope)]) -> (Model, ReadModels) {
-    let (mut model, mut views) = (Model::default(), ReadModels::default());
+    let mut model = Model::default();
+    let mut views = ReadModels::default();
     for (index, envelope) in log {
         model.evolve(*index, envelope);
         views.evolve(*index, envelope);

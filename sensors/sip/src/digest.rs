@@ -73,8 +73,9 @@ pub fn is_right(credentials: &Credentials<'_>, password: &str, method: &str) -> 
         qop: credentials.qop,
         ..Challenge::default()
     };
-    let (username, uri, cnonce) =
-        (text(credentials.username), text(credentials.uri), text(credentials.cnonce));
+    let username = text(credentials.username);
+    let uri = text(credentials.uri);
+    let cnonce = text(credentials.cnonce);
     let nc = credentials.nc.unwrap_or_default();
     let answer = Answer { username: &username, password, method, uri: &uri, nc, cnonce: &cnonce };
     credentials

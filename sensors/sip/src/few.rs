@@ -16,7 +16,8 @@ impl<'a> HeaderValues<'a> {
     /// All of them, in order.
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
-        let (mut first, mut others) = (self.first, Values { rest: self.others, kind: self.name });
+        let mut first = self.first;
+        let mut others = Values { rest: self.others, kind: self.name };
         std::iter::from_fn(move || first.take().or_else(|| others.next()))
     }
 

@@ -104,7 +104,9 @@ impl<'a> Message<'a> {
     #[inline(always)]
     fn read_usual_headers(&mut self) -> Option<()> {
         let block = self.block;
-        let (mut start, mut present, mut base) = (0, 0, 0);
+        let mut start = 0;
+        let mut present = 0;
+        let mut base = 0;
         while base < block.len() {
             let mut feeds = scan::feeds_from(block, base);
             while feeds != 0 {
@@ -114,7 +116,8 @@ impl<'a> Message<'a> {
                     Some(spelling) => (spelling.name, start + usize::from(spelling.length)),
                     None => match block.get(start..end)? {
                         b"\r\n" | b"\n" => {
-                            (self.block, self.present) = (block.get(..end)?, present);
+                            self.block = block.get(..end)?;
+                            self.present = present;
                             return Some(());
                         }
                         [b' ' | b'\t', ..] => return None,

@@ -200,7 +200,8 @@ fn the_work_grows_with_the_message_and_no_faster() {
             while bytes.len() < 2 * MAX_SCANNED {
                 bytes.extend_from_slice(unit);
             }
-            let (took, bound) = (steps(&bytes), MAX_SCANNED * STEPS_PER_BYTE + STEPS_FREE);
+            let took = steps(&bytes);
+            let bound = MAX_SCANNED * STEPS_PER_BYTE + STEPS_FREE;
             assert!(took <= bound, "{took} > {bound} for {prefix:?} {unit:?}");
         }
     }
@@ -248,7 +249,8 @@ fn twice_as_long_a_hostile_message_takes_about_twice_the_steps() {
     // Up to the scanned length. The limit on all steps covers longer input.
     for size in [480, 960, 1_920, 3_840, 7_680, 15_360, 30_720] {
         let grown = |name: &str, short: &[u8], long: &[u8]| {
-            let (once, twice) = (steps(short), steps(long));
+            let once = steps(short);
+            let twice = steps(long);
             assert!(
                 twice * GROWTH.1 <= once * GROWTH.0 + STEPS_FREE,
                 "{name} at {size}: {once}, then {twice}"

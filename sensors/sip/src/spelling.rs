@@ -66,7 +66,8 @@ const fn spellings() -> [Spelling; PLACES] {
     let mut all = [Spelling { text: [0; 16], bytes: u32::MAX, length: 0, name: HeaderName::Other }; PLACES];
     let mut number = 0;
     while number < NAMES.len() {
-        let (text, name) = (NAMES[number].0.as_bytes(), NAMES[number].1);
+        let text = NAMES[number].0.as_bytes();
+        let name = NAMES[number].1;
         let spelling = &mut all[index(text[1], text.len())];
         assert!(spelling.length == 0, "two names have one place: choose another stride");
         spelling.text.split_at_mut(text.len()).0.copy_from_slice(text);

@@ -34,7 +34,8 @@ impl<'a> Via<'a> {
     /// before names, or parameters that begin like `maddr` or like a second branch.
     #[inline]
     fn plain_branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
-        let (mut ends, mut branch) = (scan::marks_alone(value, b';', [b',', b'"', b'%'])?, None);
+        let mut ends = scan::marks_alone(value, b';', [b',', b'"', b'%'])?;
+        let mut branch = None;
         while ends != 0 {
             let start = ends.trailing_zeros() as usize + 1;
             ends &= ends - 1;
@@ -55,7 +56,8 @@ impl<'a> Via<'a> {
     /// marks.
     #[inline(never)]
     fn is_odd(value: &[u8]) -> bool {
-        let (mut rest, mut has_branch) = (value, false);
+        let mut rest = value;
+        let mut has_branch = false;
         while let Some(end) = scan::find_any(rest, [b';', b',', b'"', b'%']) {
             match rest.get(end) {
                 Some(b';') => rest = scan::split_around(rest, end).1,

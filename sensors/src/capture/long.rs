@@ -95,7 +95,8 @@ mod tests {
 
     #[test]
     fn a_frame_that_either_buffer_has_lost_costs_no_other() {
-        let (all, late): (Vec<u8>, Vec<u8>) = ((0..200).collect(), (100..200).collect());
+        let all: Vec<u8> = (0..200).collect();
+        let late: Vec<u8> = (100..200).collect();
         assert_eq!(completed(&all, &late), late);
         assert_eq!(completed(&late, &all), late);
     }

@@ -73,7 +73,8 @@ pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Res
 fn redirect(instruction: &str, to_tail: u32) -> Option<SockFilter> {
     let mut fields = instruction.split(' ');
     let operation: u16 = fields.next()?.parse().ok()?;
-    let (if_true, if_false) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    let if_true = fields.next()?.parse().ok()?;
+    let if_false = fields.next()?.parse().ok()?;
     let operand: u32 = fields.next()?.parse().ok()?;
     Some(if operation == RETURN_NUMBER && operand != 0 {
         SockFilter::new(JUMP, 0, 0, to_tail)

@@ -49,7 +49,8 @@ impl Pace {
         let passed = at.since(self.since).max(self.since.since(at));
         if WINDOW <= passed {
             self.before = if passed < 2 * WINDOW { self.frames } else { 0 };
-            (self.since, self.frames) = (at, 0);
+            self.since = at;
+            self.frames = 0;
         }
         self.frames = self.frames.saturating_add(1);
         self.news = self.news.saturating_add(1);
@@ -85,8 +86,11 @@ mod tests {
 
     /// Wake-ups in a second with a frame each so many microseconds, and the longest pause.
     fn wake_ups(every: u64, has_alarms: bool) -> (u32, Duration) {
-        let (mut pace, mut wake_ups, mut longest) = (Pace::default(), 0, Duration::ZERO);
-        let (mut now, mut next) = (Duration::ZERO, Duration::ZERO);
+        let mut pace = Pace::default();
+        let mut wake_ups = 0;
+        let mut longest = Duration::ZERO;
+        let mut now = Duration::ZERO;
+        let mut next = Duration::ZERO;
         while now < Duration::from_secs(1) {
             while next <= now {
                 pace.note(Timestamp::from_seconds(9).after(next));

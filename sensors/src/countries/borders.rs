@@ -52,7 +52,8 @@ impl Borders {
         let (index, width) = (0..).zip(WIDTHS).find(|(_, width)| needed <= *width).unwrap_or((3, 16));
         let head = number_of(country) << 6 | (zeros as u16) << 2 | index;
         self.bytes.extend(head.to_le_bytes().into_iter().chain(digits.to_le_bytes().into_iter().take(width)));
-        (self.count, self.last) = (self.count + 1, Some((first, country)));
+        self.count = self.count + 1;
+        self.last = Some((first, country));
     }
 
     pub(super) fn country_of(&self, address: u128) -> Option<Country> {
@@ -63,7 +64,8 @@ impl Borders {
     /// The first and last address of every stretch of wanted countries, in order; `end` is the
     /// highest address of the family.
     pub(super) fn stretches(&self, end: u128, wanted: impl Fn(Country) -> bool) -> Vec<(u128, u128)> {
-        let (mut stretches, mut open) = (Vec::new(), None);
+        let mut stretches = Vec::new();
+        let mut open = None;
         for (first, country) in self.starting_with(0) {
             if country.is_some_and(&wanted) {
                 open.get_or_insert(first);
@@ -78,7 +80,8 @@ impl Borders {
     /// The borders from the start of this run on.
     fn starting_with(&self, run: usize) -> impl Iterator<Item = Border> {
         let mut rest = self.offsets.get(run).and_then(|offset| self.bytes.get(*offset..)).unwrap_or_default();
-        let (mut known, mut first) = (self.firsts.get(run).copied(), 0);
+        let mut known = self.firsts.get(run).copied();
+        let mut first = 0;
         std::iter::from_fn(move || {
             let (head, digits) = rest.split_first_chunk()?;
             let head = u16::from_le_bytes(*head);

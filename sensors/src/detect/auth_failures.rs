@@ -313,7 +313,8 @@ impl Striker {
 
     fn note_name(&mut self, auth_failure: AuthFailure) {
         if Span::Hour.length() <= auth_failure.at.since(self.named_at) {
-            (self.names, self.named_at) = (Vec::new(), auth_failure.at);
+            self.names = Vec::new();
+            self.named_at = auth_failure.at;
         }
         if self.names.len() < NAMES && !self.names.contains(&auth_failure.name) && !auth_failure.is_step() {
             self.names.push(auth_failure.name);
@@ -332,7 +333,8 @@ impl Striker {
     /// Clears the strikes of requests for these users after one of them got through; after a
     /// registration also all others of its account. Returns whether there were any.
     pub(super) fn clear(&mut self, (account, users): (u32, u32), is_registered: bool) -> bool {
-        let (before, by_account) = (self.auth_failures.len(), &mut self.by_account);
+        let before = self.auth_failures.len();
+        let by_account = &mut self.by_account;
         self.auth_failures.retain(|auth_failure| {
             let is_of_account = auth_failure.account == account;
             let is_cleared = (auth_failure.users == users && (is_of_account || auth_failure.ambiguity == Ambiguity::OtherRealm))
@@ -404,7 +406,8 @@ impl Striker {
 
 impl AccountFailures {
     fn new(account: Option<u32>, auth_failure: AuthFailure) -> Self {
-        let (port, AuthFailure { is_connected, is_at_phone, .. }) = (NonZeroU16::new(auth_failure.port), auth_failure);
+        let port = NonZeroU16::new(auth_failure.port);
+        let AuthFailure { is_connected, is_at_phone, .. } = auth_failure;
         let (sums, gaps) = Default::default();
         Self {
             account,
@@ -497,7 +500,9 @@ impl Gaps {
 
     /// Whether the coefficient of variation is below 0.35.
     fn are_even(&self) -> bool {
-        let (count, sum, squares) = (u128::from(self.count), u128::from(self.sum), u128::from(self.squares));
+        let count = u128::from(self.count);
+        let sum = u128::from(self.sum);
+        let squares = u128::from(self.squares);
         let square = sum * sum;
         0 < sum && (count * squares).saturating_sub(square) * 10_000 < square * 1_225
     }

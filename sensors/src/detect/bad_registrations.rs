@@ -124,13 +124,15 @@ impl BadRegistrations {
             self.unknown_source(source, auth_failure.strength)?
         };
         let added = striker.add(auth_failure, room as usize, facts.is_known);
-        let (auth_failure, is_new) = (added.unwrap_or(auth_failure), added.is_some());
+        let auth_failure = added.unwrap_or(auth_failure);
+        let is_new = added.is_some();
         striker.note_host(source);
         if is_new && facts.may_have_valid_nonce {
             striker.note_valid_nonce();
         }
         let budget_check = BudgetCheck { striker, auth_failure, limits, facts };
-        let (triggered, pace) = (budget_check.weigh(&is_on), striker.pace(auth_failure.account));
+        let triggered = budget_check.weigh(&is_on);
+        let pace = striker.pace(auth_failure.account);
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));
         let closes_stale_ports =
             !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
@@ -174,7 +176,8 @@ impl BadRegistrations {
                     .filter(|(_, count)| limit.saturating_mul(factor) <= *count)
             });
             let (rule, count) = counts.reduce(|first, _| first)?;
-            let (scope, most) = (Scope::Prefix(length), Sanction::Permanent);
+            let scope = Scope::Prefix(length);
+            let most = Sanction::Permanent;
             Some(Triggered { rule, evidence: Evidence::Proven, count, scope, most })
         })
     }

@@ -56,7 +56,8 @@ fn outcome(rule: &mut BadRegistrations, auth_failure: AuthFailure, facts: Source
 /// Plays strikes. Returns each verdict that does not wait and differs from all before it, with the
 /// number of its strike from 1.
 fn verdicts(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFailure>) -> Vec<(u32, Triggered)> {
-    let (mut rule, mut all) = (rule(), Vec::<(u32, Triggered)>::new());
+    let mut rule = rule();
+    let mut all = Vec::<(u32, Triggered)>::new();
     for (auth_failure, number) in auth_failures.into_iter().zip(1..) {
         let outcome = outcome(&mut rule, auth_failure, facts);
         let kind = |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.most);

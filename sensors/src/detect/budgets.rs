@@ -141,7 +141,8 @@ impl BudgetCheck<'_> {
         let sum = striker.sum(ALL, span, auth_failure.at);
         let names = self.limits.accounts_of_hour();
         let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
-        let (evidence, count) = (evidence(sum, limit)?, sum.all());
+        let evidence = evidence(sum, limit)?;
+        let count = sum.all();
         let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
         let (scope, most) = match self.are_stale_devices(span) {
             true if auth_failure.may_pass() => return None,
@@ -173,13 +174,15 @@ impl BudgetCheck<'_> {
         let sum = self.striker.sum_of(|other| other.account == self.auth_failure.account);
         let limit = self.limits.account_tries.min(self.limits.minute);
         let evidence = evidence(sum, limit).filter(|_| self.facts.is_account_attacked)?;
-        let (scope, most) = (self.striker.whole(), Sanction::Permanent);
+        let scope = self.striker.whole();
+        let most = Sanction::Permanent;
         Some(Triggered { rule: Rule::AccountUnderAttack, evidence, count: sum.all(), scope, most })
     }
 
     fn weigh_known(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
         let Self { striker, auth_failure, facts, .. } = *self;
-        let (Neighbours { port, is_unsure, .. }, is_minute) = (facts.neighbours, span == Span::Minute);
+        let Neighbours { port, is_unsure, .. } = facts.neighbours;
+        let is_minute = span == Span::Minute;
         // Forgotten lines count for the shared budget of a minute, and at ports where nothing works.
         let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, auth_failure.at);
         let is_idle = port == Port::Idle && (is_minute || !is_unsure);

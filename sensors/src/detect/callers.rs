@@ -47,7 +47,8 @@ impl Callers {
             return false;
         };
         let calls = if caller.until <= now { 1 } else { caller.calls.saturating_add(1) };
-        (caller.until, caller.calls) = (now.after(LASTS), calls);
+        caller.until = now.after(LASTS);
+        caller.calls = calls;
         caller.is_due(now)
     }
 
@@ -64,7 +65,8 @@ impl Callers {
     /// Takes over a trunk that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, source: IpAddr, victim: IpAddr, until: Timestamp) {
         if let Some(caller) = self.table.entry((Subject::of(source), Subject::of_system(victim, self.key))) {
-            (caller.until, caller.calls) = (caller.until.max(until), caller.calls.max(CALLS));
+            caller.until = caller.until.max(until);
+            caller.calls = caller.calls.max(CALLS);
         }
     }
 

@@ -48,8 +48,10 @@ impl Doorkeeper {
             self.rotate(now);
         }
         let hash = self.key.hash(Purpose::Source).long(subject.number()).finish();
-        let (step, mut place) = ((hash >> 32) | 1, hash);
-        let (mut is_new, mut was_known) = (false, true);
+        let step = (hash >> 32) | 1;
+        let mut place = hash;
+        let mut is_new = false;
+        let mut was_known = true;
         for _ in 0..HASHES {
             let bit = place as usize % BITS;
             let mask = 1_u64 << (bit % 64);
@@ -68,7 +70,8 @@ impl Doorkeeper {
         let is_recent = now.since(self.started) < GENERATION * 2;
         let ended = std::mem::replace(&mut self.current, Bits::new(BITS / 64));
         self.previous = if is_recent { ended } else { Bits::new(BITS / 64) };
-        (self.started, self.taken) = (now, 0);
+        self.started = now;
+        self.taken = 0;
     }
 }
 

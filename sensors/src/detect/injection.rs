@@ -12,7 +12,8 @@ pub(crate) fn is_injection(user: &[u8]) -> bool {
 /// The bytes without which a user part is harmless.
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
 static SUSPECT: [bool; 256] = {
-    let (mut suspect, mut byte) = ([false; 256], 0);
+    let mut suspect = [false; 256];
+    let mut byte = 0;
     while byte < suspect.len() {
         suspect[byte] = matches!(byte as u8, b'\'' | b'"' | b'`' | b'$' | b'|' | b'%' | b' ');
         byte += 1;

@@ -61,7 +61,8 @@ mod tests {
         let mut leaks = Leaks::new(Key::new([1; 16]));
         let address = |last: u8| IpAddr::from([192, 0, 2, last]);
         let at = |seconds: u64| Timestamp::from_seconds(1_000_000 + seconds);
-        let (victim, peer) = (address(1), address(2));
+        let victim = address(1);
+        let peer = address(2);
         leaks.sent(victim, peer, b"z9hG4bK-1", at(10));
         assert!(leaks.is_leak(victim, peer, b"z9hG4bK-1", at(11)));
         assert!(!leaks.is_leak(victim, address(3), b"z9hG4bK-1", at(11)), "was not sent this nonce");

@@ -171,7 +171,8 @@ impl Office {
             && let Some(known) = self.phones.get_mut(index)
         {
             if kind != Kind::Restored {
-                (known.name.login, known.kind) = (name.login, kind);
+                known.name.login = name.login;
+                known.kind = kind;
             }
             known.ended_at = 0;
             known.failures.iter_mut().for_each(|failures| failures.own = Tries::default());
@@ -281,7 +282,8 @@ impl Office {
     pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
         let (index, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
         let line_of = |known: &Phone| known.failures.as_ref()?.second_line_account(seconds(now));
-        let (name, is_new) = (phone.name, line_of(phone) != Some(account));
+        let name = phone.name;
+        let is_new = line_of(phone) != Some(account);
         let mut tries = Tries::default();
         if is_new && line_of(phone).is_some() {
             return None;
@@ -294,7 +296,8 @@ impl Office {
         }
         let failures = self.phones.get_mut(index)?.failures.get_or_insert_default();
         if is_new {
-            (failures.second, failures.second_account) = (tries, account);
+            failures.second = tries;
+            failures.second_account = account;
         }
         failures.is_inherited = false;
         failures.second.take(now)
@@ -326,7 +329,8 @@ impl Office {
     /// Notes a closed port. Returns whether those of this hour exceed the phones by `spare`.
     pub(super) fn close(&mut self, socket: Socket, spare: usize, now: u32) -> bool {
         if HOUR <= now.saturating_sub(self.closed_since) {
-            (self.closed, self.closed_since) = (Vec::new(), now);
+            self.closed = Vec::new();
+            self.closed_since = now;
         }
         let is_full = self.phones.len() + spare <= self.closed.len();
         let is_new = !self.closed.contains(&socket);
@@ -340,13 +344,16 @@ impl Office {
 /// The different accounts of these phones, up to `most`. Credentials for several users may be those
 /// of any account, so they add none.
 fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
-    let (mut names, mut count, mut has_any) = ([Name::default(); KnownSource::MAX_ACCOUNTS as usize], 0, false);
+    let mut names = [Name::default(); KnownSource::MAX_ACCOUNTS as usize];
+    let mut count = 0;
+    let mut has_any = false;
     for phone in phones.filter(|phone| phone.kind != Kind::Trunk) {
         has_any = true;
         let is_new =
             phone.name.user != 0 && !names.iter().take(count.into()).any(|it| phone.has_account(*it));
         if let Some(index) = names.get_mut(usize::from(count)).filter(|_| is_new) {
-            (*index, count) = (phone.name, count + 1);
+            *index = phone.name;
+            count = count + 1;
         }
         if most <= count {
             break;

@@ -182,8 +182,10 @@ impl Outgoing {
         now: Timestamp,
     ) -> Option<u32> {
         let is_accepted = self.is_accepted(path, now);
-        let (count, limit) = (self.counts.get_mut(&(sender, offence))?, offence.limit());
-        let (sum, is_reported) = (count.sum.sum(limit.within, now), now.after(CHECKED) < count.quiet_until);
+        let count = self.counts.get_mut(&(sender, offence))?;
+        let limit = offence.limit();
+        let sum = count.sum.sum(limit.within, now);
+        let is_reported = now.after(CHECKED) < count.quiet_until;
         let is_confirmed = !is_reported
             && match offence {
                 OutgoingAttack::Guessing => true,

@@ -42,12 +42,14 @@ impl Probes {
         if let Some(word) = self.addresses.get_mut(address as usize / 32 % 2) {
             *word |= 1 << (address % 32);
         }
-        (self.last, self.count) = (now, self.count.saturating_add(1));
+        self.last = now;
+        self.count = self.count.saturating_add(1);
     }
 
     /// Judges the requests. Of the last `asked` addresses, `silent` have never responded.
     pub(super) fn judge(&self, asked: usize, silent: usize, are_options: bool) -> Monitoring {
-        let (count, lasts) = (u32::from(self.count), self.last.saturating_sub(self.first));
+        let count = u32::from(self.count);
+        let lasts = self.last.saturating_sub(self.first);
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
         let is_unsuccessful = asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
@@ -71,7 +73,8 @@ impl Probes {
 
     /// Whether the requests have come regularly for ten minutes, as the checks of a trunk do.
     pub(super) fn are_steady(&self) -> bool {
-        let (count, lasts) = (u32::from(self.count), self.last.saturating_sub(self.first));
+        let count = u32::from(self.count);
+        let lasts = self.last.saturating_sub(self.first);
         COMES_BACK <= lasts && (lasts / STEADY_GAP..=lasts).contains(&count)
     }
 }

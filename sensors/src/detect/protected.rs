@@ -149,8 +149,10 @@ impl Protected {
     /// Notes a success. Only one that cannot be forged goes into the log. Returns whether it is the
     /// first one, or that of another phone than the last.
     pub(crate) fn succeeded(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
-        let (Path { source, victim, .. }, now) = (path, seconds(now));
-        let (pair, socket) = (self.pair(source, victim), socket(source, attempt.source_port));
+        let Path { source, victim, .. } = path;
+        let now = seconds(now);
+        let pair = self.pair(source, victim);
+        let socket = socket(source, attempt.source_port);
         self.systems.get_mut(&pair.1).into_iter().for_each(|system| system.refused = 0);
         let last = (attempt.account ^ socket.0 ^ socket.0 >> 32) as u32
             ^ u32::from(socket.1)
@@ -166,7 +168,9 @@ impl Protected {
         let is_new = self.add_phone((source, victim), socket, attempt.name, kind, now);
         let Some(known) = self.table.get_mut(&pair) else { return true };
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
-        (known.at, known.last, known.met_at) = (now, last, if is_proven { now } else { 0 });
+        known.at = now;
+        known.last = last;
+        known.met_at = if is_proven { now } else { 0 };
         known.unsure_until = known.unsure_until.min(now + HOUR);
         let is_shared = is_new && known.office.port(socket, now) == Port::Shared;
         let is_first_shared = is_shared && std::mem::replace(&mut known.shared_port, socket.1) == 0;
@@ -174,7 +178,8 @@ impl Protected {
         if (is_new || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
             let accounts = known.office.accounts(now);
             if is_due || known.recorded < accounts || (is_first_shared && known.recorded == accounts) {
-                (known.recorded, known.recorded_at) = (accounts, now);
+                known.recorded = accounts;
+                known.recorded_at = now;
                 self.unrecorded.push((source, victim));
             }
         }
@@ -189,7 +194,9 @@ impl Protected {
     /// Lists a phone. Returns whether it is new.
     fn add_phone(&mut self, ends: (IpAddr, IpAddr), socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
         let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
-        let (before, is_new, after) = (office.len(), office.add_phone(socket, name, kind, now), office.len());
+        let before = office.len();
+        let is_new = office.add_phone(socket, name, kind, now);
+        let after = office.len();
         self.held = (self.held + after.max(PLACES)).saturating_sub(before.max(PLACES));
         if is_new && let Some(system) = self.systems.entry(Subject::of_system(ends.1, self.key)) {
             system.phones = (system.phones + after).saturating_sub(before);
@@ -219,7 +226,8 @@ impl Protected {
         for pair in Vec::from_iter(self.table.keys()) {
             let Some(known) = self.table.get_mut(&pair) else { continue };
             known.office.forget_old(now);
-            let (share, phones) = (shares.entry(pair.1).or_default(), known.office.len());
+            let share = shares.entry(pair.1).or_default();
+            let phones = known.office.len();
             if phones == 0 && !known.has(now) {
                 self.table.remove(&pair);
             } else {
@@ -229,7 +237,8 @@ impl Protected {
         for (system, (_, phones)) in &shares {
             self.systems.get_mut(system).into_iter().for_each(|system| system.phones = *phones);
         }
-        (self.held, self.counted_at) = (shares.values().map(|(places, _)| places).sum(), now);
+        self.held = shares.values().map(|(places, _)| places).sum();
+        self.counted_at = now;
         let largest = shares.into_iter().max_by_key(|(_, share)| *share).map(|(system, _)| system);
         let pairs = Vec::from_iter(self.table.keys().filter(|pair| is_full && Some(pair.1) == largest));
         for pair in pairs {
@@ -239,7 +248,8 @@ impl Protected {
             self.held -= self.table.remove(&pair).map_or(0, |known| known.office.len().max(PLACES));
             self.removed += 1;
             if let Some(system) = self.systems.get_mut(&pair.1) {
-                (self.crowded, system.unsure_until) = (system.address, now + HOUR);
+                self.crowded = system.address;
+                system.unsure_until = now + HOUR;
             }
         }
     }
@@ -273,7 +283,8 @@ impl Protected {
 
     /// Lists a phone that the host knows. That gives no standing, since it may need no password.
     pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
-        let (source, name) = (phone.ip(), Name { user, owner: user, login: 0 });
+        let source = phone.ip();
+        let name = Name { user, owner: user, login: 0 };
         self.add_phone((source, system), socket(source, phone.port()), name, Kind::Restored, seconds(now));
         self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.has_restored_phones = true);
     }
@@ -322,7 +333,8 @@ impl Protected {
     /// Takes over a standing that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, known_source: &KnownSource, lasts: Duration, now: Timestamp) {
         let KnownSource { source, system, accounts, shared_port, is_trunk } = *known_source;
-        let (until, now) = (now.after(lasts), seconds(now));
+        let until = now.after(lasts);
+        let now = seconds(now);
         if is_trunk {
             self.callers.restore(source, system, until);
         }
@@ -331,11 +343,14 @@ impl Protected {
         }
         let Some(known) = (0 < accounts).then(|| self.enter((source, system), now)).flatten() else { return };
         if known.office.accounts(now) < accounts {
-            (known.unsure_until, known.has_restored_phones) = (u32::MAX, false);
+            known.unsure_until = u32::MAX;
+            known.has_restored_phones = false;
         }
         if known.restored(now) <= accounts {
-            (known.restored, known.restored_until) = (accounts, seconds(until));
-            (known.recorded, known.recorded_at) = (accounts, seconds(until.before(KnownSource::LASTS)));
+            known.restored = accounts;
+            known.restored_until = seconds(until);
+            known.recorded = accounts;
+            known.recorded_at = seconds(until.before(KnownSource::LASTS));
         }
         if known.shared_port == 0 {
             known.shared_port = shared_port.unwrap_or_default();
@@ -354,14 +369,17 @@ impl Protected {
 
     /// The phones that work behind the source's address, as seen from one of its ports.
     pub(crate) fn neighbours(&self, path: Path, port: u16, now: Timestamp) -> Neighbours {
-        let (pair, now) = (self.pair(path.source, path.victim), seconds(now));
+        let pair = self.pair(path.source, path.victim);
+        let now = seconds(now);
         let is_crowded = self.systems.get(&pair.1).is_some_and(|system| now < system.unsure_until);
         let Some(known) = self.table.get(&pair) else {
             return Neighbours { is_unsure: is_crowded, ..Neighbours::default() };
         };
-        let (listed, restored) = (known.office.accounts(now), known.restored(now));
+        let listed = known.office.accounts(now);
+        let restored = known.restored(now);
         let may_lack = !known.has_restored_phones && (listed < restored || restored == KnownSource::MAX_ACCOUNTS);
-        let (is_unsure, accounts) = (may_lack && now < known.unsure_until, listed.max(restored));
+        let is_unsure = may_lack && now < known.unsure_until;
+        let accounts = listed.max(restored);
         let is_shared =
             1 < accounts && (known.is_balancer || (listed < restored && known.shared_port == port));
         let port = if is_shared { Port::Shared } else { known.office.port(socket(path.source, port), now) };
@@ -375,7 +393,8 @@ impl Protected {
 
     /// Whether these credentials work from this port.
     pub(crate) fn works(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
-        let (pair, socket) = (self.pair(path.source, path.victim), socket(path.source, attempt.source_port));
+        let pair = self.pair(path.source, path.victim);
+        let socket = socket(path.source, attempt.source_port);
         self.table
             .get_mut(&pair)
             .is_some_and(|known| known.office.own(socket, attempt.name, seconds(now)).is_some())
@@ -388,7 +407,8 @@ impl Protected {
         attempt: &Attempt, ambiguity: Ambiguity,
         now: Timestamp,
     ) -> Option<Exemption> {
-        let (pair, socket) = (self.pair(path.source, path.victim), socket(path.source, attempt.source_port));
+        let pair = self.pair(path.source, path.victim);
+        let socket = socket(path.source, attempt.source_port);
         let Some(system) = self.systems.get_mut(&pair.1) else {
             return (ambiguity == Ambiguity::Unsaid).then_some(Exemption::NotThePassword);
         };
@@ -406,7 +426,8 @@ impl Protected {
             return Some(Exemption::NotThePassword);
         }
         let known = known?;
-        (known.met_at, known.unsure_until) = (0, known.unsure_until.min(seconds(now) + HOUR));
+        known.met_at = 0;
+        known.unsure_until = known.unsure_until.min(seconds(now) + HOUR);
         let is_steady = match (known.office.own(socket, attempt.name, seconds(now)), port) {
             (Some(_), Port::Shared) if ambiguity != Ambiguity::None => return Some(Exemption::Perhaps),
             (Some(_), _) if ambiguity != Ambiguity::None => return Some(Exemption::NotThePassword),

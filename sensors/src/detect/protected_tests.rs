@@ -114,7 +114,8 @@ fn phones_of_one_64_share_no_port() {
 
 #[test]
 fn in_a_full_list_only_the_system_that_holds_most_of_it_loses_phones() {
-    let (mut protected, crowded) = (list(), IpAddr::from([192, 0, 2, 3]));
+    let mut protected = list();
+    let crowded = IpAddr::from([192, 0, 2, 3]);
     succeed(&mut protected, 5060, (1, 1), 0);
     for number in 0..2 * CAPACITY as u32 {
         let source = Ipv4Addr::from_bits(0x0a00_0000 + number).into();

@@ -95,7 +95,8 @@ const MAX_FLOODED: usize = 256;
 
 impl Targets {
     pub(crate) fn new(key: Key) -> Self {
-        let (systems, networks) = (Table::new(CAPACITY, key), Table::new(NETWORKS, key));
+        let systems = Table::new(CAPACITY, key);
+        let networks = Table::new(NETWORKS, key);
         Self { key, systems, networks, flooded: Vec::new() }
     }
 
@@ -202,7 +203,8 @@ impl Target {
         if self.hour != 0 {
             self.learn(passed);
         }
-        (self.hour, self.unknown_sources) = (hour, Distinct::default());
+        self.hour = hour;
+        self.unknown_sources = Distinct::default();
     }
 }
 

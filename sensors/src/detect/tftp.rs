@@ -303,7 +303,8 @@ mod tests {
         let missing = b"\x00\x05\x00\x01File not found\x00";
         let mut reported = Vec::new();
         for number in 0..8_u16 {
-            let (port, second) = (2_000 + number, u64::from(number) * 20);
+            let port = 2_000 + number;
+            let second = u64::from(number) * 20;
             let name = format!("cfg000b8200{number:04x}.xml");
             assert_eq!(tftp.asked((SOURCE, port), &request(&name), &limits, at(second)), None);
             reported.push(tftp.transferred(
@@ -324,8 +325,9 @@ mod tests {
         let limits = Limits::default();
         let mut last = None;
         for number in 0..40_u16 {
-            let (client, server, now) =
-                ((SOURCE, 3_000 + number), (SERVER, 40_000 + number), at(u64::from(number)));
+            let client = (SOURCE, 3_000 + number);
+            let server = (SERVER, 40_000 + number);
+            let now = at(u64::from(number));
             last = tftp.asked(client, &request(&format!("file{number}.cfg")), &limits, now).or(last);
             let packets =
                 [(server, (false, &b"\x00\x03\x00\x01data"[..])), (to(number), (true, b"\x00\x04\x00\x01"))];
@@ -377,7 +379,8 @@ mod tests {
         let phones = (0..8).map(|phone| format!("0004f20000{phone:02x}.cfg"));
         let names = phones.flat_map(|phone| [&[phone], &files[..2]].concat()).chain(files.clone());
         for (port, name) in (3_000..).zip(names) {
-            let (client, server) = ((SOURCE, port), (SERVER, 40_000));
+            let client = (SOURCE, port);
+            let server = (SERVER, 40_000);
             assert_eq!(tftp.asked(client, &request(&name), &limits, at(0)), None, "{name}");
             tftp.transferred((client, server), (false, b"\x00\x03\x00\x01data"), &limits, at(0));
             tftp.transferred((client, server), (true, b"\x00\x04\x00\x01"), &limits, at(0));
@@ -390,7 +393,8 @@ mod tests {
         let limits = Limits::default();
         let mut last = None;
         for number in 0..100_u16 {
-            let (client, server) = ((SOURCE, 3_000 + number), (SERVER, 40_000 + number));
+            let client = (SOURCE, 3_000 + number);
+            let server = (SERVER, 40_000 + number);
             let name = format!("0004f20000{:02x}-{number}.cfg", number % 6);
             last = tftp.asked(client, &request(&name), &limits, at(0)).or(last);
             tftp.transferred((client, server), (false, b"\x00\x03\x00\x01data"), &limits, at(0));

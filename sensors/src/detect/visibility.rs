@@ -98,7 +98,9 @@ impl Visibility {
     /// Notes a response of the victim from this port to a source.
     pub(crate) fn answered(&mut self, victim: IpAddr, port: u16, source: IpAddr, now: Timestamp) {
         if let Some(known) = self.place(victim) {
-            (known.answered, known.unanswered, known.is_reported) = (now, 0, false);
+            known.answered = now;
+            known.unanswered = 0;
+            known.is_reported = false;
             // An attacker can answer requests that were never sent, to pass as one of our systems.
             let client = known.asking & bit_of(source);
             if client != 0 && !known.has_clients() {

@@ -68,7 +68,8 @@ impl Walks {
     ) -> Option<Walked> {
         let walk = self.enter((source, victim), now)?;
         let is_reached = walk.add(user);
-        (walk.row, walk.port) = (if walk.port == port { walk.row.saturating_add(1) } else { 1 }, port);
+        walk.row = if walk.port == port { walk.row.saturating_add(1) } else { 1 };
+        walk.port = port;
         is_reached.then_some(Walked { keeps_port: BITS <= u32::from(walk.row) })
     }
 

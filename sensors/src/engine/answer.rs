@@ -169,7 +169,8 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { message, path, seen, .. } = *captured;
-        let (pair, request) = ((path.source, path.victim), (attempt.account as u32, attempt.users));
+        let pair = (path.source, path.victim);
+        let request = (attempt.account as u32, attempt.users);
         let is_registration = attempt.kind == AttackKind::Register;
         match attempt_outcome {
             AttemptOutcome::Neutral => {}
@@ -255,7 +256,8 @@ impl Engine {
             return;
         };
         source.heard(callee.victim);
-        let (is_connected, is_proven) = (captured.is_proven, source.note_proof(captured.is_proven, seen.now));
+        let is_connected = captured.is_proven;
+        let is_proven = source.note_proof(captured.is_proven, seen.now);
         let captured = &CapturedMessage { is_proven, ..*captured };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
@@ -432,7 +434,8 @@ impl Engine {
         let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
         let owner = message.to().map(|to| to.parts()).unwrap_or_default();
         let account = self.key.hash(Purpose::Account).address(path.victim).bytes(owner.user);
-        let (account, name) = (account.lower_case(owner.host).finish(), self.name(owner.user));
+        let account = account.lower_case(owner.host).finish();
+        let name = self.name(owner.user);
         Attempt {
             kind: AttackKind::Register,
             credentials: CredentialState::Unknown,

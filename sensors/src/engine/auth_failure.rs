@@ -104,7 +104,8 @@ impl Engine {
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
         let auth_failure = self.auth_failure_of(rejected, strength, ambiguity, facts.neighbours.port);
-        let (policy, ends) = (&self.prepared.policy, (path.source, path.victim));
+        let policy = &self.prepared.policy;
+        let ends = (path.source, path.victim);
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.use_rules_of(policy.systems.get(&path.victim));
         let Some(outcome) = self.bad_registrations.auth_failure(ends, auth_failure, facts, is_on) else { return };
@@ -175,7 +176,8 @@ impl Engine {
         triggered: Triggered, outcome: &Outcome,
         findings: &mut Vec<Finding>,
     ) {
-        let (Rejected { path, seen, .. }, flow) = (*rejected, rejected.flow());
+        let Rejected { path, seen, .. } = *rejected;
+        let flow = rejected.flow();
         let Triggered { rule, evidence, count, mut scope, most } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
@@ -222,7 +224,8 @@ impl Engine {
     /// The standing of an attempt's source.
     fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
         let Rejected { path, seen, attempt, .. } = *rejected;
-        let (is_known, neighbours) = (self.has_relationship(path, seen), self.neighbours(rejected.flow(), seen));
+        let is_known = self.has_relationship(path, seen);
+        let neighbours = self.neighbours(rejected.flow(), seen);
         SourceFacts {
             is_known,
             is_only_caller: is_known

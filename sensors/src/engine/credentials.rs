@@ -151,8 +151,8 @@ impl Engine {
         let login = (self.key.hash(Purpose::Name).number(first_realm).bytes(username).finish() as u16).max(1);
         let user = self.name(username);
         let mut name = Name { user, owner: if owner == username { user } else { self.name(owner) }, login };
-        let (mut realms, mut is_reused) =
-            (Realms::of(first_realm), credentials.nc.is_some_and(|count| 1 < count));
+        let mut realms = Realms::of(first_realm);
+        let mut is_reused = credentials.nc.is_some_and(|count| 1 < count);
         for other in others {
             let shown = self.state_of(self.repeated_nonce(captured, &other), seen.now);
             let realm = self.realm(other.realm.unwrap_or_default());
@@ -164,12 +164,14 @@ impl Engine {
             }
             // Invented credentials at the front must not hide the ones that the victim checks.
             if state < shown {
-                (credentials, state) = (other, shown);
+                credentials = other;
+                state = shown;
             }
             name.login = 0;
             may_have_valid_nonce = true;
             is_reused |= other.nc.is_some_and(|count| 1 < count);
-            (fingerprint, realms) = (with_credentials(fingerprint, &other), realms.and(realm));
+            fingerprint = with_credentials(fingerprint, &other);
+            realms = realms.and(realm);
         }
         if credentials.response.is_none_or(<[u8]>::is_empty) {
             fingerprint = fingerprint

@@ -228,7 +228,9 @@ impl Engine {
         }
         let is_unsure = self.has_relationship(path, seen) && self.neighbours((path, 0), seen).is_unsure;
         let Some(mut spared) = self.protected.spared(path, seen.now).filter(|_| !is_unsure) else {
-            (detection.scope, detection.most, detection.is_over_budget) = (Scope::Address, Sanction::Observe, true);
+            detection.scope = Scope::Address;
+            detection.most = Sanction::Observe;
+            detection.is_over_budget = true;
             return Vec::new();
         };
         spared.extend(self.trunk_ports(path, seen).map(|port| SocketAddr::new(path.source, port)));

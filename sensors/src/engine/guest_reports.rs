@@ -89,9 +89,11 @@ impl Engine {
             PacketContext { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, nic: None };
         let server_of = |client, reported| self.tls_clients.server_of(client, reported, addresses, now);
         if let Some(server) = server_of((source, source_port), destination) {
-            (datagram.destination, datagram.destination_port) = (server.ip(), server.port());
+            datagram.destination = server.ip();
+            datagram.destination_port = server.port();
         } else if let Some(server) = server_of((destination, destination_port), source) {
-            (datagram.source, datagram.source_port) = (server.ip(), server.port());
+            datagram.source = server.ip();
+            datagram.source_port = server.port();
         } else {
             return self.record_trunk(&datagram, addresses, seen);
         }

@@ -104,10 +104,8 @@ impl Engine {
     /// Says so if the list of phones was full.
     pub(super) fn note_crowded(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         if let Some(victim) = self.protected.take_crowded() {
-            let (flow, detection) = (
-                (Path { victim, ..captured.path }, 0),
-                Detection::new(Rule::Volume, AttackKind::Register, false, 1),
-            );
+            let flow = (Path { victim, ..captured.path }, 0);
+            let detection = Detection::new(Rule::Volume, AttackKind::Register, false, 1);
             self.note(flow, (NoteKind::TooManyPhones, 0), &detection, captured.seen, findings);
         }
     }
@@ -138,7 +136,8 @@ impl Engine {
     /// Whether the victim has business with the source: it registers there, calls it, or sends it
     /// OPTIONS. A registrar with few clients, which may be ours, counts as a partner too.
     pub(super) fn is_partner(&self, path: Path, now: Timestamp) -> bool {
-        let (system, address) = (path.victim, path.source);
+        let system = path.victim;
+        let address = path.source;
         // Counters hold only the /64 of an IPv6 address, which source and victim may share.
         let are_apart = Subject::of(system) != Subject::of(address);
         let is_known = (are_apart && self.partners.has(system, address, now))

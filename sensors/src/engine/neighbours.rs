@@ -63,18 +63,21 @@ impl Engine {
             self.neighbours = None;
             return;
         }
-        let (policy, key) = (self.policy_between_servers(), self.key);
+        let policy = self.policy_between_servers();
+        let key = self.key;
         let neighbours = self.neighbours.get_or_insert_with(|| {
             let mut engine = Self::with_key(Policy::default(), key, FilterSize::for_nonces(NONCES));
             engine.is_between_servers = true;
-            let (reported, rates) = (Table::new(MAX_REPORTED, key), Table::new(MAX_REPORTED, key));
+            let reported = Table::new(MAX_REPORTED, key);
+            let rates = Table::new(MAX_REPORTED, key);
             Box::new(Neighbours { engine, reported, rates })
         });
         neighbours.engine.set_policy(policy);
     }
 
     fn policy_between_servers(&self) -> Policy {
-        let (own, alias) = (&self.prepared.policy, |address: &IpAddr| alias(self.key, *address));
+        let own = &self.prepared.policy;
+        let alias = |address: &IpAddr| alias(self.key, *address);
         let addresses = own.servers.iter().flat_map(|server| &server.addresses);
         let allowed = addresses.filter(|address| self.prepared.is_allowed(**address));
         let partners = own.partners.iter().filter(|(one, other)| self.servers.are_neighbours(*one, *other));
@@ -125,7 +128,8 @@ impl Engine {
         findings: &mut Vec<Finding>,
         run: impl FnOnce(&mut Self, &mut Vec<Finding>),
     ) {
-        let (key, mut found) = (self.key, Vec::new());
+        let key = self.key;
+        let mut found = Vec::new();
         let Some(engine) = self.engine_for_servers() else { return };
         run(engine, &mut found);
         let is_near = engine.take_suspicion();
@@ -136,7 +140,8 @@ impl Engine {
                     findings.extend(self.neighbour_verdict(verdict, now).map(Finding::Attack))
                 }
                 Finding::Note(Note { observed, packet, at }) => {
-                    let (source, victim) = (alias(key, observed.source), alias(key, observed.victim));
+                    let source = alias(key, observed.source);
+                    let victim = alias(key, observed.victim);
                     self.statistics.notes += 1;
                     let observed = NoteObserved { source, victim, ..observed };
                     findings.push(Finding::Note(Note { observed, packet, at }));
@@ -147,9 +152,11 @@ impl Engine {
 
     /// The verdict to report for one of the engine for servers.
     fn neighbour_verdict(&mut self, mut verdict: Verdict, now: Timestamp) -> Option<Verdict> {
-        let (neighbours, observed) = (self.neighbours.as_mut()?, &mut verdict.observed);
+        let neighbours = self.neighbours.as_mut()?;
+        let observed = &mut verdict.observed;
         let attacker = observed.source;
-        (observed.source, observed.victim) = (alias(self.key, attacker), alias(self.key, observed.victim));
+        observed.source = alias(self.key, attacker);
+        observed.victim = alias(self.key, observed.victim);
         // A block leaves the server its own partition and its trunks, so it can attack them next.
         if Sanction::SoftBlock <= observed.sanction {
             neighbours.engine.reports.take_back(Subject::of(attacker), now);
@@ -161,7 +168,8 @@ impl Engine {
             == self.servers.customer_of(observed.victim)
             && !(is_guessing && Evidence::Proven <= observed.evidence);
         if is_spared {
-            (observed.sanction, verdict.seconds) = (Sanction::Observe, 0);
+            observed.sanction = Sanction::Observe;
+            verdict.seconds = 0;
         }
         let is_blocked = Sanction::SoftBlock <= observed.sanction;
         if !neighbours.should_report(&verdict, now) {

@@ -307,7 +307,8 @@ impl Engine {
         }
         let asked = parties.asked;
         let user = self.sources.user_hash(asked);
-        let (mut is_detected, mut was_unsuccessful) = (false, false);
+        let mut is_detected = false;
+        let mut was_unsuccessful = false;
         if let Some(source) = self.sources.get(path.source) {
             was_unsuccessful = source.received(user);
             is_detected = source.is_detected;
@@ -375,7 +376,8 @@ impl Engine {
         }
         let limits = &self.prepared.policy.limits;
         let Datagram { source_port, destination_port, payload, .. } = *datagram;
-        let (path, back) = (datagram.path(), datagram.path_back());
+        let path = datagram.path();
+        let back = datagram.path_back();
         let (path, port, finding) = if destination_port == TFTP {
             if self.is_exempt(path) {
                 return;
@@ -384,8 +386,10 @@ impl Engine {
         } else {
             // DATA and ERROR have four bytes of header. An ACK has nothing else.
             let [0, 3..=5, _, _, ..] = payload else { return };
-            let (one, other) = ((path.source, source_port), (back.source, destination_port));
-            let (from_client, to_client) = ((one, other), (other, one));
+            let one = (path.source, source_port);
+            let other = (back.source, destination_port);
+            let from_client = (one, other);
+            let to_client = (other, one);
             let finding = self
                 .tftp
                 .transferred(from_client, (true, payload), limits, seen.now)
@@ -445,7 +449,8 @@ pub(super) struct Parties<'a> {
 
 impl<'a> Parties<'a> {
     fn of(message: &Message<'a>) -> Self {
-        let (to, from) = (message.to(), message.from());
+        let to = message.to();
+        let from = message.from();
         let (called, is_registration) = match message.start {
             StartLine::Request { uri, method, .. } => (Uri::user_of(uri), method == b"REGISTER"),
             StartLine::Response { .. } => (&[][..], false),

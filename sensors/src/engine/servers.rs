@@ -129,8 +129,8 @@ impl Engine {
 
     #[cold]
     fn suspect(&mut self, captured: &CapturedMessage<'_, '_>, request: Request, offence: OutgoingAttack) {
-        let (Request { sender, kind, agent, .. }, CapturedMessage { path, source_port, seen, .. }) =
-            (request, *captured);
+        let Request { sender, kind, agent, .. } = request;
+        let CapturedMessage { path, source_port, seen, .. } = *captured;
         if self.suspicions.len() < MAX_SUSPICIONS
             && self.prepared.policy.is_on_for(offence.rule(), path.victim)
         {

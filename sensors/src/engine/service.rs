@@ -106,8 +106,8 @@ impl Engine {
         if !is_genuine {
             return;
         }
-        let (system, peer) =
-            ((source, segment.source_port).into(), (destination, segment.destination_port).into());
+        let system = (source, segment.source_port).into();
+        let peer = (destination, segment.destination_port).into();
         let sent = if segment.is_closing() {
             self.service.closed(system, peer, self.protected.knows(destination, source, seen.now));
             Sent::Close

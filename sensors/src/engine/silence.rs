@@ -84,7 +84,8 @@ impl Engine {
         last: Unanswered, key: u64, is_replaced: bool,
         findings: &mut Vec<Finding>,
     ) {
-        let (Unanswered { path, attempt, since }, seen) = (last, captured.seen);
+        let Unanswered { path, attempt, since } = last;
+        let seen = captured.seen;
         // No phone asks the same again, with another password, before it has an answer.
         let is_again = (attempt.account, attempt.users) == (next.account, next.users);
         let is_overdue = APART <= seen.now.since(since) && self.is_passed_over(&last, seen.now);

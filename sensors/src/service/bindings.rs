@@ -50,9 +50,11 @@ impl RequestedBinding {
     /// The contact that a successful response has granted, with its seconds. A registrar may have
     /// rewritten it to the request's source; failing that, it is the one with the most time left.
     pub(super) fn granted(self, response: &Message<'_>, source: SocketAddr) -> (Id, u32) {
-        let (host, port) = (source.ip().to_string(), source.port().to_string());
+        let host = source.ip().to_string();
+        let port = source.port().to_string();
         let ranked = self.listed(response).into_iter().map(|(contact, seconds)| {
-            let (id, uri) = (ids::of(&[contact.uri]), contact.parts());
+            let id = ids::of(&[contact.uri]);
+            let uri = contact.parts();
             let bare = uri.host.strip_prefix(b"[").and_then(|host| host.strip_suffix(b"]"));
             let is_source = bare.unwrap_or(uri.host) == host.as_bytes() && uri.port == port.as_bytes();
             (id == self.contact, is_source, seconds, id)
@@ -76,16 +78,19 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn of(request: &Message<'_>, source: SocketAddr, sender: u64) -> Option<Self> {
-        let (requested, mut user_agent) = (RequestedBinding::of(request)?, [0; MAX_NAME]);
+        let requested = RequestedBinding::of(request)?;
+        let mut user_agent = [0; MAX_NAME];
         let named = request.user_agents.first().unwrap_or_default();
         user_agent.iter_mut().zip(named).for_each(|(place, byte)| *place = *byte);
-        let (has_credentials, user_agent_length) = (request.has_credentials(), named.len().min(MAX_NAME));
+        let has_credentials = request.has_credentials();
+        let user_agent_length = named.len().min(MAX_NAME);
         Some(Self { requested, source, sender, has_credentials, user_agent, user_agent_length })
     }
 
     /// What follows from a successful response. `connection` is the system's port, if it has one.
     pub(super) fn accepted(&self, response: &Message<'_>, connection: Option<u16>) -> Option<Registration> {
-        let (record, listed) = (response.to()?.parts(), self.requested.listed(response));
+        let record = response.to()?.parts();
+        let listed = self.requested.listed(response);
         let (contact, seconds) = self.requested.granted(response, self.source);
         let granted = (!self.requested.is_removal() && seconds != 0).then(|| Grant {
             contact,

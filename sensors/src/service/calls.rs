@@ -66,7 +66,8 @@ impl Tally {
 
     /// A call to a carrier is usually the other leg of an incoming one, so the two are not added.
     pub(super) fn failed_percent(self) -> Option<u8> {
-        let (failed, all) = (self.failed.max(self.failed_at_carriers), self.ended.max(self.placed));
+        let failed = self.failed.max(self.failed_at_carriers);
+        let all = self.ended.max(self.placed);
         u8::try_from((100 * failed + all / 2).checked_div(all)?).ok()
     }
 }

@@ -70,15 +70,19 @@ impl Carrier {
     fn answered_check(&mut self) {
         // It was away altogether. Otherwise only a call shows that calls get through again.
         if self.checks.is_silent() {
-            (self.calls, self.unanswered) = (Wait::default(), 0);
+            self.calls = Wait::default();
+            self.unanswered = 0;
         }
-        (self.checks, self.answers_checks) = (Wait::default(), true);
+        self.checks = Wait::default();
+        self.answers_checks = true;
     }
 
     /// Returns whether the call has failed, if this response ends it.
     fn answered_call(&mut self, number: Id, status: u16, now: Timestamp) -> Option<bool> {
         self.answers_checks &= !self.checks.is_silent();
-        (self.checks, self.calls, self.unanswered) = (Wait::default(), Wait::default(), 0);
+        self.checks = Wait::default();
+        self.calls = Wait::default();
+        self.unanswered = 0;
         match status {
             ..200 => return None,
             200..=299 | 486 => (self.refused, self.takes_calls) = (RefusalStreak::default(), true),
@@ -87,7 +91,9 @@ impl Carrier {
                 if row.numbers.len() < NUMBERS {
                     row.numbers.insert(number);
                 }
-                (row.count, row.status, row.at) = (row.count.saturating_add(1), status, now);
+                row.count = row.count.saturating_add(1);
+                row.status = status;
+                row.at = now;
                 return Some(true);
             }
             _ => {}

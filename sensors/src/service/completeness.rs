@@ -70,7 +70,8 @@ impl Completeness {
 
     /// Something was missed, so the wait for all phones begins again.
     pub(super) const fn lose(&mut self, now: Timestamp) {
-        (self.since, self.has_restarted) = (Some(now), false);
+        self.since = Some(now);
+        self.has_restarted = false;
     }
 
     pub(super) const fn restarted(&mut self) {
@@ -92,7 +93,8 @@ impl Completeness {
 
     /// Goes on with the watch of the host from which the system has just moved.
     pub(super) fn continue_from(&mut self, former: &Self) {
-        (self.since, self.interval) = (self.since.min(former.since), former.interval.or(self.interval));
+        self.since = self.since.min(former.since);
+        self.interval = former.interval.or(self.interval);
         self.reported_at = self.reported_at.or(former.reported_at);
         self.has_restarted |= former.has_restarted;
         self.encrypted = self.encrypted.or(former.encrypted);

@@ -48,6 +48,7 @@ pub(super) fn dialog(message: &Message<'_>) -> Dialog {
 /// What a request and its responses have in common.
 pub(super) fn transaction(message: &Message<'_>) -> Id {
     let (number, method) = message.cseq().map_or((0, &[][..]), |cseq| (cseq.number, cseq.method));
-    let (call, branch) = (message.call_id().unwrap_or_default(), message.branch().unwrap_or_default());
+    let call = message.call_id().unwrap_or_default();
+    let branch = message.branch().unwrap_or_default();
     KEY.seal(Purpose::Service).bytes(call).bytes(branch).bytes(method).number(number).finish()
 }

@@ -317,7 +317,9 @@ impl Phones {
         let until = now.after(Duration::from_secs(seconds.min(MAX_SECONDS).into()));
         let user = ids::user(account.as_bytes());
         let phone = Phone { account, address, user_agent, until, is_unreachable: false };
-        let (is_connected, is_awaited, is_lost) = (connection.is_some(), false, false);
+        let is_connected = connection.is_some();
+        let is_awaited = false;
+        let is_lost = false;
         self.insert(
             key,
             Binding {
@@ -490,7 +492,8 @@ impl Phones {
     /// Returns false if some have no room.
     pub(super) fn merge(&mut self, former: Self, most: usize) -> bool {
         self.intermittent.merge(former.intermittent);
-        let (seen, mut fits) = (BTreeSet::from_iter(self.bindings.values().map(|held| held.device)), true);
+        let seen = BTreeSet::from_iter(self.bindings.values().map(|held| held.device));
+        let mut fits = true;
         for (key, mut held) in former.bindings {
             if let Some(binding) = self.bindings.get_mut(&key) {
                 if binding.phone.address == held.phone.address && held.gone_since(binding.refreshed_at).is_none() {

@@ -86,7 +86,8 @@ impl Presence {
 
     /// The system has stopped, which ends its connections through no fault of the phone.
     pub(super) const fn restarted(&mut self) {
-        (self.connection, self.closed_at) = (None, None);
+        self.connection = None;
+        self.closed_at = None;
         self.bridge_gap();
     }
 }

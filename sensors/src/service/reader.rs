@@ -140,7 +140,8 @@ impl Reader {
             self.systems.entry(address).or_insert_with(known).is_member = false;
         }
         before.retain(|address, system| system.is_member && networks.iter().any(|it| it.contains(address)));
-        (self.members, self.networks) = (before.len(), networks);
+        self.members = before.len();
+        self.networks = networks;
         self.systems.append(&mut before);
     }
 
@@ -162,7 +163,8 @@ impl Reader {
     /// Whether a message has the MAC address of the system that is its source. That is the one
     /// which answers a REGISTER from another MAC address: a forger has only the router's for both.
     pub(crate) fn is_own_sender(&mut self, transit: &MessageInTransit<'_, '_>) -> bool {
-        let (message, address) = (transit.message, transit.from.ip());
+        let message = transit.message;
+        let address = transit.from.ip();
         if self.has_sender(address, transit.sender) {
             return true;
         }
@@ -208,7 +210,8 @@ impl Reader {
 
     /// Reads a message to a followed system.
     pub(crate) fn received(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: impl Fn() -> bool) {
-        let (message, system) = (transit.message, transit.to.ip());
+        let message = transit.message;
+        let system = transit.to.ip();
         let method = match message.start {
             StartLine::Request { method, .. } => method,
             StartLine::Response { status, .. } => return self.peer_response(transit, status),
@@ -233,7 +236,8 @@ impl Reader {
     }
 
     fn own_request(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
-        let (message, system) = (transit.message, transit.from.ip());
+        let message = transit.message;
+        let system = transit.from.ip();
         if !is_in_dialog(message) {
             self.note_probe(transit, method, uri);
         }
@@ -272,7 +276,8 @@ impl Reader {
     }
 
     fn own_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: impl Fn() -> bool) {
-        let (message, system) = (transit.message, transit.from.ip());
+        let message = transit.message;
+        let system = transit.from.ip();
         let key = || (system, ids::transaction(message));
         let method = method_of(message);
         let opening = match (status, method) {
@@ -328,7 +333,8 @@ impl Reader {
     /// A response counts only if it repeats the branch of the system's request, which no third
     /// party knows.
     fn peer_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
-        let (message, system) = (transit.message, transit.to.ip());
+        let message = transit.message;
+        let system = transit.to.ip();
         self.note_reply(transit, status);
         if status < 200 || !matches!(method_of(message), b"REGISTER" | b"INVITE" | b"UPDATE") {
             return;
@@ -353,11 +359,13 @@ impl Reader {
         let Some(system) = self.systems.get_mut(&address) else { return };
         if is_provoked {
             if system.has_room_for_provoked(self.provoked) {
-                (system.provoked, self.provoked) = (system.provoked + 1, self.provoked + 1);
+                system.provoked = system.provoked + 1;
+                self.provoked = self.provoked + 1;
                 system.activity.facts.push(fact);
             }
         } else if system.facts < MAX_FACTS && self.facts < MAX_FACTS_IN_ALL {
-            (system.facts, self.facts) = (system.facts + 1, self.facts + 1);
+            system.facts = system.facts + 1;
+            self.facts = self.facts + 1;
             system.activity.facts.push(fact);
         } else {
             system.activity.has_lost = true;
@@ -372,9 +380,15 @@ impl Reader {
             });
             self.members = self.systems.values().filter(|system| system.is_member).count();
         }
-        (self.facts, self.provoked, self.indicators, self.peers, self.segments) = (0, 0, 0, 0, 0);
+        self.facts = 0;
+        self.provoked = 0;
+        self.indicators = 0;
+        self.peers = 0;
+        self.segments = 0;
         let taken = self.systems.iter_mut().filter_map(|(address, system)| {
-            (system.facts, system.provoked, system.indicators) = (0, 0, 0);
+            system.facts = 0;
+            system.provoked = 0;
+            system.indicators = 0;
             let idle = Activity::new(*address);
             (system.activity != idle).then(|| std::mem::replace(&mut system.activity, idle))
         });

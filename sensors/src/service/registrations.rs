@@ -53,7 +53,8 @@ impl Registrations {
 
     fn are_many(&self, phones: impl Fn() -> usize) -> bool {
         let counts = || self.refused.values().copied().filter(|count| *count != 0);
-        let (refused, refusals) = (counts().count(), counts().fold(0, u32::saturating_add));
+        let refused = counts().count();
+        let refusals = counts().fold(0, u32::saturating_add);
         REFUSALS <= refusals && (PHONES <= refused || (refused == 2 && phones() <= 2 * refused))
     }
 
@@ -66,7 +67,9 @@ impl Registrations {
             self.apart.insert(other);
         }
         self.apart.remove(&requester);
-        (self.faults, self.failure, self.works) = (0, None, true);
+        self.faults = 0;
+        self.failure = None;
+        self.works = true;
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {

@@ -51,7 +51,8 @@ impl Responses {
         let new = Ignored { first: now, last: now, requests: 1, is_singled_out: false };
         let held = self.ignored.entry(address).or_insert(new);
         if APART <= now.since(held.last) {
-            (held.last, held.requests) = (now, held.requests.saturating_add(1));
+            held.last = now;
+            held.requests = held.requests.saturating_add(1);
             // A response in the same report may be the first after an outage of all.
             held.is_singled_out |=
                 self.responded_at.is_some_and(|at| held.first.after(APART) < at && at.after(APART) <= now);

@@ -146,7 +146,8 @@ impl System {
     }
 
     fn grant(&mut self, record: Id, grant: Grant, has_room: bool, now: Timestamp) -> bool {
-        let (address, is_new) = (grant.address.ip(), !self.phones.has(record, grant.contact));
+        let address = grant.address.ip();
+        let is_new = !self.phones.has(record, grant.contact);
         let former = self.phones.former_address(record, &grant).map(|former| former.ip());
         let is_missed = self.offices.misses(former.unwrap_or(address));
         self.completeness.granted(&grant, is_new, now);
@@ -223,7 +224,8 @@ impl System {
 
     /// Takes over what its former host knew, with no more than `room` further phones and legs.
     pub(super) fn merge(&mut self, former: Self, room: usize, now: Timestamp) {
-        let (before, is_same_run) = (self.len(), !matches!(former.run, Run::Ended { .. }));
+        let before = self.len();
+        let is_same_run = !matches!(former.run, Run::Ended { .. });
         self.run = former.run;
         self.calls_cut = former.calls_cut;
         self.calls.merge(former.calls, room.min(MAX_LEGS.saturating_sub(self.calls.len())));

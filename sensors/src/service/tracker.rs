@@ -88,7 +88,8 @@ impl Tracker {
         let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
         self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
         let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |it| (*it, server)));
-        let (owners, count) = (BTreeMap::from_iter(owned), self.systems.len());
+        let owners = BTreeMap::from_iter(owned);
+        let count = self.systems.len();
         let stays = |address: &IpAddr, system: &System| match owners.get(address) {
             Some(server) => system.owner == Some(server.id),
             None => system.owner.is_none() && named.iter().any(|network| network.contains(address)),
@@ -167,7 +168,8 @@ impl Tracker {
 
     /// Deals with the time since the last report.
     fn resume(&mut self, now: Timestamp) {
-        let (last, is_interrupted) = (self.heard_at, std::mem::take(&mut self.is_interrupted));
+        let last = self.heard_at;
+        let is_interrupted = std::mem::take(&mut self.is_interrupted);
         if is_interrupted || !self.is_current(now) {
             self.systems.values_mut().for_each(|system| system.unwatched_from = Some(last));
         }
@@ -268,7 +270,8 @@ impl Tracker {
     }
 
     fn phones_back(&self, addresses: &[IpAddr], now: Timestamp) -> Option<PhonesBack> {
-        let (mut count, mut offices) = (PhonesBack::default(), BTreeMap::new());
+        let mut count = PhonesBack::default();
+        let mut offices = BTreeMap::new();
         self.systems_at(addresses).for_each(|system| system.count_back(&mut count, &mut offices, now));
         count.offices =
             offices.into_iter().map(|(address, phones)| MissingOffice { address, phones }).collect();
@@ -313,7 +316,9 @@ impl Tracker {
 
     /// The service of the system with these addresses.
     pub fn summary(&self, addresses: &[IpAddr], now: Timestamp) -> Summary {
-        let (mut summary, mut tally, mut live) = (Summary::default(), Tally::default(), Vec::new());
+        let mut summary = Summary::default();
+        let mut tally = Tally::default();
+        let mut live = Vec::new();
         let all = || self.systems_at(addresses);
         for system in all() {
             for phone in system.phones.iter(now) {

@@ -41,7 +41,8 @@ struct Held {
 
 impl Held {
     fn enter(&mut self, state: TrunkState, since: Timestamp) {
-        (self.waits_since, self.refusal) = (None, None);
+        self.waits_since = None;
+        self.refusal = None;
         if self.state.is_none_or(|(before, _)| before != state) {
             self.state = Some((state, since));
         }
@@ -100,7 +101,8 @@ impl Trunks {
                     until: now,
                 });
                 held.waits_since.get_or_insert(now);
-                (held.asked_at, held.account) = (now, account);
+                held.asked_at = now;
+                held.account = account;
                 self.withdrawn.remove(&id);
             }
             TrunkStep::Refused { status } => {
@@ -144,7 +146,8 @@ impl Trunks {
     /// may just have been renewed.
     pub(super) fn bridge_gap(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
-            (held.waits_since, held.refusal) = (None, None);
+            held.waits_since = None;
+            held.refusal = None;
             held.until = held.until.max(now.after(held.lasts));
         }
     }
@@ -172,7 +175,9 @@ impl Trunks {
         for (id, held) in former.held {
             if let Some(rules) = self.held.get_mut(&id) {
                 if rules.state.is_none() {
-                    (rules.state, rules.lasts, rules.until) = (held.state, held.lasts, held.until);
+                    rules.state = held.state;
+                    rules.lasts = held.lasts;
+                    rules.until = held.until;
                 }
             } else if !self.withdrawn.contains(&id) && self.make_room(id) {
                 self.held.insert(id, held);

@@ -74,7 +74,8 @@ fn blank_user(uri: &mut [u8]) -> Option<()> {
     let scheme =
         |start| SCHEMES.into_iter().find(|scheme| uri.get(start..).is_some_and(|items| begins(items, scheme)));
     let (start, scheme) = (0..uri.len()).find_map(|start| Some((start, scheme(start)?)))?;
-    let (is_url, rest) = (scheme == "://", uri.get_mut(start + scheme.len()..)?);
+    let is_url = scheme == "://";
+    let rest = uri.get_mut(start + scheme.len()..)?;
     let at = rest.iter().position(|byte| *byte == b'@')?;
     let user = rest.get_mut(..at)?;
     let start = user.iter().position(|byte| *byte == b':' || (*byte == b',' && !is_url))?;

@@ -124,7 +124,8 @@ mod tests {
         let answer = "SIP/2.0 200 OK\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bK1\r\nRecord-Route: <sip:b;lr>,\r\n <sip:a;lr>\r\n\
             Record-Route: <sip:10.0.0.1;lr>\r\nf: <sip:1@x>;tag=f\r\nTo: <sip:2@x>;tag=t\r\nCall-ID: c\r\nCSeq: 7 INVITE\r\n\
             Contact: <sip:2@far>\r\n\r\n";
-        let (system, peer) = (([10, 0, 0, 1], 5060).into(), ([10, 0, 0, 2], 5060).into());
+        let system = ([10, 0, 0, 1], 5060).into();
+        let peer = ([10, 0, 0, 2], 5060).into();
         let hop = Hop { at: Timestamp::ZERO, system, peer, is_sent: false, transport: Transport::Udp };
         let dialog = Dialog::of(&sip::parse(answer.as_bytes()).unwrap(), hop).unwrap();
         assert!(dialog.for_peer.starts_with("BYE sip:2@far SIP/2.0\r\n") && dialog.contact == "2@far");

@@ -185,7 +185,9 @@ impl Recorder {
     /// Whether the budget has room for a message.
     fn spend(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
         if Duration::from_secs(1) <= now.since(self.second) || MAX_SYSTEMS <= self.spent.len() {
-            (self.second, self.spent, self.spent_in_all) = (now, BTreeMap::new(), 0);
+            self.second = now;
+            self.spent = BTreeMap::new();
+            self.spent_in_all = 0;
         }
         let [of_calls, of_others] = self.spent.entry(hop.system.ip()).or_default();
         let (spent, budget) = match method {
@@ -196,7 +198,8 @@ impl Recorder {
         let has_room = *spent < budget && self.signals.len() < MAX_WAITING;
         if has_room {
             let cost = bytes.len().div_ceil(BYTES_OF_A_MESSAGE);
-            (*spent, self.spent_in_all) = (*spent + cost, self.spent_in_all + cost);
+            *spent = *spent + cost;
+            self.spent_in_all = self.spent_in_all + cost;
         } else if self.skipped.len() < MAX_SYSTEMS {
             *self.skipped.entry(hop.system.ip()).or_default() += 1;
         }
@@ -226,7 +229,8 @@ mod tests {
 
     /// Requests of a peer with the system's responses. All but the first have credentials.
     fn exchange(recorder: &mut Recorder, system: u8, peer: u32, method: &str, statuses: &[u16]) {
-        let (system, address) = (([10, 0, 0, system], 5060).into(), (peer.to_be_bytes(), 5060).into());
+        let system = ([10, 0, 0, system], 5060).into();
+        let address = (peer.to_be_bytes(), 5060).into();
         for (cseq, status) in statuses.iter().enumerate() {
             let proof = if cseq == 0 { "" } else { "\r\nAuthorization: Digest username=\"1\"" };
             for (is_sent, start) in

@@ -47,7 +47,8 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
         match (kind, words.next().unwrap_or_default()) {
             ("m", name) => {
                 let port = words.next().and_then(|port| port.parse().ok()).unwrap_or(0);
-                (has_media, is_skipping) = (true, name != "audio" || port == 0 || media.address.port() != 0);
+                has_media = true;
+                is_skipping = name != "audio" || port == 0 || media.address.port() != 0;
                 is_held |= name == "image" && port != 0;
                 if !is_skipping {
                     media.address.set_port(port);

@@ -36,7 +36,8 @@ impl Tap {
     fn packet(&mut self, packet: Packet<'_>, at: Timestamp, take: &mut dyn FnMut(Tapped<'_>)) {
         let Some((source, destination)) = packet.ends() else { return };
         let hop = |from, to, transport| {
-            let (peer, system) = (SocketAddr::new(source, from), SocketAddr::new(destination, to));
+            let peer = SocketAddr::new(source, from);
+            let system = SocketAddr::new(destination, to);
             Hop { at, system, peer, is_sent: false, transport }
         };
         if let Packet::Udp(datagram) = packet {

@@ -116,14 +116,18 @@ impl Connection {
 
     /// The TLS session that ends now. Returned once.
     pub(super) fn tls_ended(&mut self, ends: &Ends) -> Option<TlsEnded> {
-        let (client, server) = (self.client, self.client.other());
+        let client = self.client;
+        let server = self.client.other();
         let (own, other) = self.halves_mut(client);
-        let (records, is_proven) = (own.framer.tls()?, own.is_proven);
+        let records = own.framer.tls()?;
+        let is_proven = own.is_proven;
         let has_alert = other.framer.tls().is_some_and(|records| records.has_fatal_alert());
-        let (has_data, has_failed) = (records.has_data(), has_alert || records.has_fatal_alert());
+        let has_data = records.has_data();
+        let has_failed = has_alert || records.has_fatal_alert();
         let is_refused_by_client = records.has_fatal_alert() && !has_alert;
         let is_reported = std::mem::replace(&mut self.is_tls_reported, true);
-        let (client, server) = (end(ends, client), end(ends, server));
+        let client = end(ends, client);
+        let server = end(ends, server);
         (!is_reported).then_some(TlsEnded {
             client,
             server,
@@ -136,7 +140,8 @@ impl Connection {
 }
 
 pub(super) fn ends_of(direction: &Direction) -> (Ends, Side) {
-    let (source, destination) = ((direction.0, direction.1), (direction.2, direction.3));
+    let source = (direction.0, direction.1);
+    let destination = (direction.2, direction.3);
     if source <= destination {
         ((source, destination), Side::Low)
     } else {

@@ -109,14 +109,17 @@ impl Framer {
     /// The other end requested SIP over WebSocket, so the next bytes answer that.
     pub(super) fn expect_answer(&mut self) {
         if !matches!(self.reading, Reading::Frames(_)) {
-            (self.reading, self.is_asked, self.is_aligned) = (Reading::Start, true, true);
+            self.reading = Reading::Start;
+            self.is_asked = true;
+            self.is_aligned = true;
         }
     }
 
     /// The other end refused, so this end may ask again.
     pub(super) fn start_over(&mut self) {
         if matches!(self.reading, Reading::Frames(_)) {
-            (self.reading, self.is_from_start) = (Reading::Start, false);
+            self.reading = Reading::Start;
+            self.is_from_start = false;
         }
     }
 
@@ -130,8 +133,13 @@ impl Framer {
     /// Bytes are missing before the next ones.
     pub(super) fn skip_gap(&mut self) {
         self.buffer = Vec::new();
-        (self.read, self.scanned, self.length, self.skipped) = (0, 0, None, 0);
-        (self.is_aligned, self.is_in_long_line, self.is_from_start) = (false, false, false);
+        self.read = 0;
+        self.scanned = 0;
+        self.length = None;
+        self.skipped = 0;
+        self.is_aligned = false;
+        self.is_in_long_line = false;
+        self.is_from_start = false;
         self.reading = match self.reading {
             Reading::Start | Reading::Sip => Reading::Start,
             // The start of the next frame or record is unknown.
@@ -242,7 +250,8 @@ impl Framer {
             return Progress::Wait;
         }
         if end.is_some() && could_be_sip(line) && names_sip(line) {
-            (self.reading, self.is_aligned) = (Reading::Sip, true);
+            self.reading = Reading::Sip;
+            self.is_aligned = true;
             return Progress::Again;
         }
         self.reject_line(line.trim_ascii_end().to_vec())
@@ -254,7 +263,8 @@ impl Framer {
             self.reading = Reading::Ignored;
             return Progress::Again;
         }
-        (self.reading, self.is_aligned) = (Reading::Sip, false);
+        self.reading = Reading::Sip;
+        self.is_aligned = false;
         line.truncate(MAX_REPORTED);
         if self.is_from_start { Progress::Framed(Framed::NotSip(line)) } else { Progress::Again }
     }
@@ -289,7 +299,8 @@ impl Framer {
         if response.status < 200 && response.status != 101 {
             return Progress::Again;
         }
-        (self.reading, self.is_asked) = (Reading::Ignored, false);
+        self.reading = Reading::Ignored;
+        self.is_asked = false;
         Progress::Framed(Framed::UpgradeRefused(response.status))
     }
 
@@ -321,7 +332,8 @@ impl Framer {
         self.length = Some(length);
         let message = self.rest().get(..length)?.to_vec();
         self.read += length;
-        (self.length, self.scanned) = (None, 0);
+        self.length = None;
+        self.scanned = 0;
         Some(Framed::Message(message))
     }
 
@@ -356,7 +368,8 @@ impl Framer {
         }
         let Some(header) = self.find_empty_line(MAX_MESSAGE) else {
             if MAX_MESSAGE <= self.rest().len() {
-                (self.is_aligned, self.scanned) = (false, 0);
+                self.is_aligned = false;
+                self.scanned = 0;
                 self.read += MAX_MESSAGE;
             }
             return None;

@@ -95,7 +95,8 @@ impl Order {
 
     /// Drops the early segments.
     pub(super) fn drop_early(&mut self) {
-        (self.early, self.early_bytes) = (Vec::new(), 0);
+        self.early = Vec::new();
+        self.early_bytes = 0;
     }
 
     /// Sets the end of the stream. The first one counts.
@@ -111,7 +112,8 @@ impl Order {
         }
         self.first.get_or_insert(sequence);
         let next = *self.next.get_or_insert(sequence);
-        let (ahead, behind) = (sequence.wrapping_sub(next), next.wrapping_sub(sequence));
+        let ahead = sequence.wrapping_sub(next);
+        let behind = next.wrapping_sub(sequence);
         if ahead == 0 || behind <= MAX_DISTANCE {
             // Skips the bytes that arrived before.
             let seen = usize::try_from(behind).unwrap_or(usize::MAX).min(payload.len());

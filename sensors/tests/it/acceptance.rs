@@ -270,7 +270,8 @@ fn case_11_a_large_call_in_fragments_is_read_without_a_verdict() {
 /// attacks in their names.
 #[test]
 fn a_million_forged_packets_block_no_customer_and_are_reported_once() {
-    let (office, peer) = (phone([198, 51, 100, 84], 5060, "office"), phone([198, 51, 100, 11], 5060, "peer"));
+    let office = phone([198, 51, 100, 84], 5060, "office");
+    let peer = phone([198, 51, 100, 11], 5060, "peer");
     let mut wire = Wire::new(Policy { never: vec![IpAddr::V4(*peer.at.ip())], ..Policy::default() });
     wire.try_to_register(&office, PASSWORD, Registrar::Checks);
     for call in 0..3 {

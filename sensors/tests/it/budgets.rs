@@ -52,7 +52,8 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
             RequestSpec { via: ";maddr=192.0.2.99", ..guess }.request(wire, 900_000 + u64::from(number));
         }),
         ("after a request with the same branch that is refused as bad", |wire, number| {
-            let (guess, branch) = (ask("REGISTER", 7_000, 31).challenged(wire), 900_000 + u64::from(number));
+            let guess = ask("REGISTER", 7_000, 31).challenged(wire);
+            let branch = 900_000 + u64::from(number);
             for status in [400, 401] {
                 guess.request(wire, branch);
                 guess.respond(wire, branch, status);
@@ -102,7 +103,8 @@ fn a_guess_without_a_response_counts_when_he_goes_on() {
 #[test]
 fn calls_that_the_system_has_tried_are_no_guesses() {
     let count = guesses(&mut line(), |wire, number| {
-        let (call, branch) = (ask("INVITE", 7_000, 31).challenged(wire), 900_000 + u64::from(number));
+        let call = ask("INVITE", 7_000, 31).challenged(wire);
+        let branch = 900_000 + u64::from(number);
         call.request(wire, branch);
         wire.send(call.to, call.from, &call.text("SIP/2.0 100 Trying", branch, "", &[]));
         if number % 2 == 0 {

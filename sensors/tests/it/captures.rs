@@ -15,7 +15,8 @@ const BELOW_THE_LIMITS: [&str; 2] = ["long-slow-brute-6pm.pcap", "udp-flood-5060
 fn verdicts_on_live_captures_agree_with_the_truth() {
     let Some(folder) = recordings("live") else { return };
     let mut played: BTreeMap<String, Played> = BTreeMap::new();
-    let (mut wrong, mut table) = (Vec::new(), Confusion::default());
+    let mut wrong = Vec::new();
+    let mut table = Confusion::default();
     for row in rows(&folder.join("TRUTH.tsv")) {
         let played = played.entry(row.file.clone()).or_insert_with(|| play(&folder.join(&row.file)));
         assert!(played.stopped.is_none(), "{}: {:?}", row.file, played.stopped);

@@ -505,7 +505,8 @@ fn sources_blocked_by_other_hosts_are_skipped_until_the_end_of_the_block() {
     let mut wire = wire();
     wire.engine.set_enforcing(true);
     let attacker = phone(ATTACKER.ip().octets(), 5060, "1001");
-    let (now, until) = (wire.now, wire.now.after(Duration::from_secs(60)));
+    let now = wire.now;
+    let until = wire.now.after(Duration::from_secs(60));
     wire.engine.mark_blocked(std::net::IpAddr::V4(*ATTACKER.ip()), now, until);
     for _ in 0..90 {
         let plain = wire.register(&attacker, None);

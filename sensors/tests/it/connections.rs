@@ -58,7 +58,8 @@ fn a_blocked_agent_in_a_connection_is_proven_and_in_a_forged_segment_is_not() {
         .header("User-Agent", "friendly-scanner")
         .build();
     let (head, tail) = options.split_at(100);
-    let (there, back) = ((SCANNER, PBX), (PBX, SCANNER));
+    let there = (SCANNER, PBX);
+    let back = (PBX, SCANNER);
     let opening = [packet(there, (100, 0), SYN, b""), packet(back, (9_000, 101), SYN | ACK, b"")];
     let data = |acknowledged| {
         [packet(there, (101, acknowledged), ACK, head), packet(there, (201, acknowledged), ACK, tail)]
@@ -80,7 +81,8 @@ fn connections(count: u32, port: u16, text: &[u8]) -> Vec<Vec<u8>> {
     for number in 0..count {
         let client = (SCANNER.0, 30_000 + u16::try_from(number).unwrap());
         let server = (PBX.0, port);
-        let (there, back) = ((client, server), (server, client));
+        let there = (client, server);
+        let back = (server, client);
         let end = 101 + u32::try_from(text.len()).unwrap();
         packets.push(packet(there, (100, 0), SYN, &[]));
         packets.push(packet(back, (900, 101), SYN | ACK, &[]));
@@ -148,7 +150,8 @@ fn tls_sessions_without_data_are_probes() {
 fn a_guess_over_websocket_is_a_guess() {
     let client = (SCANNER.0, 41_000);
     let server = (PBX.0, 8088);
-    let (there, back) = ((client, server), (server, client));
+    let there = (client, server);
+    let back = (server, client);
     let upgrade: &[u8] = b"GET /ws HTTP/1.1\r\nHost: pbx\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
         Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: sip\r\nSec-WebSocket-Version: 13\r\n\r\n";
     let accepted: &[u8] =

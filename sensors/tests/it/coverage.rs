@@ -30,7 +30,8 @@ fn engine() -> Engine {
 fn coverage_hints(packets: &[Vec<u8>]) -> Vec<Coverage> {
     let mut engine = engine();
     for (bytes, number) in packets.iter().zip(1..) {
-        let (at, original_length) = (Timestamp::from_seconds(1_000), u32::try_from(bytes.len()).unwrap());
+        let at = Timestamp::from_seconds(1_000);
+        let original_length = u32::try_from(bytes.len()).unwrap();
         engine.frame(&Frame { at, link: LinkType::RawIp, bytes, original_length, number }, &mut Vec::new());
     }
     let coverage_hints = engine.drain_coverage();
@@ -85,7 +86,8 @@ fn a_tls_session_counts_from_its_first_data_if_its_server_is_ours() {
             packet((client, server), (101, 901), ACK, &sent),
         ]
     };
-    let (phone, system) = ((OUTSIDE, 40_000), (MACHINE, 5061));
+    let phone = (OUTSIDE, 40_000);
+    let system = (MACHINE, 5061);
     assert_eq!(coverage_hints(&session(phone, system, 2)), [Coverage::Encrypted(SocketAddr::from(system))]);
     assert_eq!(coverage_hints(&session(phone, system, 1)), [], "the first record ends the handshake");
     assert_eq!(coverage_hints(&session(phone, system, 2)[2..]), [], "without a handshake it may be forged");
@@ -121,7 +123,8 @@ fn a_report_covers_the_system_that_received_a_request_over_a_connection() {
 fn the_capture_filter_accepts_responses_on_any_port() {
     let filter = sensors::filter(LinkType::Ethernet, &[PortRange { first: 5060, last: 5060 }]);
     let program = Capture::dead(Linktype::ETHERNET).unwrap().compile(&filter, true).unwrap();
-    let (from, to) = ((MACHINE, 5160), (OUTSIDE, 40_000));
+    let from = (MACHINE, 5160);
+    let to = (OUTSIDE, 40_000);
     for (payload, is_wanted) in [(RESPONSE, true), (b"INVITE sip:a SIP/2.0", false), (b"", false)] {
         let mut with_options = tcp(from, to, &[&[1; 12], payload].concat());
         with_options[32] = 0x80;

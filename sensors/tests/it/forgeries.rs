@@ -16,7 +16,8 @@ fn call(iteration: u64) -> RequestSpec {
 
 /// A refused call whose ACK has this tag.
 fn refused_with(wire: &mut Wire, iteration: u64, asked: &str, tag: &str) {
-    let (call, tag) = (call(iteration), format!(";tag={tag}"));
+    let call = call(iteration);
+    let tag = format!(";tag={tag}");
     wire.send(call.from, call.to, &call.text("INVITE sip:pbx SIP/2.0", iteration, asked, &[]));
     wire.send(call.to, call.from, &call.text("SIP/2.0 404 Not Found", iteration, &tag, &[]));
     wire.send(call.from, call.to, &call.text("ACK sip:pbx SIP/2.0", iteration, &tag, &[]));

@@ -43,7 +43,8 @@ struct Judged {
 
 #[test]
 fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
-    let (mut late, mut expected) = (BTreeMap::<&str, Vec<String>>::new(), BTreeMap::<&str, usize>::new());
+    let mut late = BTreeMap::<&str, Vec<String>>::new();
+    let mut expected = BTreeMap::<&str, usize>::new();
     for seed in SEEDS {
         let (judged, innocent) = play(seed);
         assert_eq!(innocent, BTreeSet::new(), "seed {seed}: verdicts on honest sources");

@@ -41,7 +41,8 @@ fn wire_with(packets: &[Vec<u8>]) -> Wire {
 /// Whether the client is blocked after [`SERVER`] has reported 30 wrong passwords of the client.
 /// The reports name `own` as the server's end.
 fn is_blocked(mut wire: Wire, client: End, own: End, transport: Transport) -> bool {
-    let (guesser, mut findings) = (phone(client.0, client.1, "100"), Vec::new());
+    let guesser = phone(client.0, client.1, "100");
+    let mut findings = Vec::new();
     let own = SocketAddrV4::new(own.0.into(), own.1);
     for number in 0..30 {
         let authorization = wire.authorize(&guesser, &format!("guess-{number}"), &format!("nonce-{number}"));

@@ -91,7 +91,8 @@ const SCENES: [(&str, Scenario); 11] = [
     ("the system answers no credentials", |wire, size| {
         repeat(wire, (20, 5), |wire, _| {
             for place in 0..size {
-                let (credentials, branch) = (phone("REGISTER", place).challenged(wire), wire.fresh());
+                let credentials = phone("REGISTER", place).challenged(wire);
+                let branch = wire.fresh();
                 credentials.request(wire, branch);
             }
         });

@@ -48,15 +48,18 @@ pub(crate) fn serve(wire: &mut Wire, system: SocketAddrV4) {
 
 /// A request from a port of [`WHO`] about its own user.
 pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> RequestSpec {
-    let (from, user) = (SocketAddrV4::new(WHO.into(), port), user.to_string());
-    let (called, headers) = (String::new(), Vec::new());
+    let from = SocketAddrV4::new(WHO.into(), port);
+    let user = user.to_string();
+    let called = String::new();
+    let headers = Vec::new();
     RequestSpec { from, to: PBX, method, user, called, host: "pbx.example.net", via: "", realm: "pbx", headers }
 }
 
 impl RequestSpec {
     /// The same with credentials.
     pub(crate) fn signed(mut self, wire: &mut Wire, realm: &str, nonce: &str, count: u32) -> Self {
-        let (user, response) = (&self.user, wire.fresh());
+        let user = &self.user;
+        let response = wire.fresh();
         self.headers.push(format!(
             "Authorization: Digest username=\"{user}\", realm=\"{realm}\", nonce=\"{nonce}\", \
              response=\"{response:032x}\", nc={count:08x}"

@@ -38,7 +38,8 @@ pub(crate) fn play_with(path: &Path, policy: Policy) -> Played {
         Err(error) => stopped = Some(error),
     }
     engine.end(&mut findings);
-    let (mut verdicts, mut notes) = (Vec::new(), Vec::new());
+    let mut verdicts = Vec::new();
+    let mut notes = Vec::new();
     for finding in findings {
         match finding {
             Finding::Attack(verdict) => verdicts.push(verdict),

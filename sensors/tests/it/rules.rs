@@ -212,7 +212,8 @@ fn invented_nonces_prove_no_address() {
 #[test]
 fn a_nonce_sent_to_all_clients_proves_no_address() {
     let mut wire = wire();
-    let (forger, forged) = (phone(ATTACKER, 5060, "own"), phone([192, 0, 2, 1], 5060, "1001"));
+    let forger = phone(ATTACKER, 5060, "own");
+    let forged = phone([192, 0, 2, 1], 5060, "1001");
     for guess in 0..100 {
         // Like Kamailio, which uses one nonce for a whole second.
         let nonce = format!("second {}", guess / 10);

@@ -37,7 +37,8 @@ fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
         allowed: Vec::new(),
         nics: vec![GuestNic { mac: mac_of(address), only_to: None }],
     };
-    let (servers, never) = (all.map(server).to_vec(), all.map(|(address, _)| address.into()).to_vec());
+    let servers = all.map(server).to_vec();
+    let never = all.map(|(address, _)| address.into()).to_vec();
     let mut policy = Policy { servers, never, ..Policy::default() };
     change(&mut policy);
     let mut wire = Wire::new(policy);
@@ -52,7 +53,8 @@ fn wire() -> Wire {
 /// Sends wrong passwords for three accounts.
 fn guess(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
     for number in 0..count {
-        let (guesser, password) = (phone(from, 5060, &(100 + number % 3).to_string()), wire.fresh());
+        let guesser = phone(from, 5060, &(100 + number % 3).to_string());
+        let password = wire.fresh();
         register_at(wire, &guesser, at, &password.to_string());
     }
 }
@@ -151,7 +153,8 @@ fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
     assert_eq!(verdicts(&mut guesser), [guessing(CARRIER, Sanction::Observe)]);
     assert_eq!(guesser.engine.systems(guesser.now), []);
 
-    let (mut walker, mut scanner) = (wire(), wire());
+    let mut walker = wire();
+    let mut scanner = wire();
     for number in 0..=u8::MAX {
         options(&mut walker, sip_at(ATTACKER), CARRIER, &number.to_string(), Some(404));
         options(&mut scanner, sip_at(ATTACKER), sip_at([192, 0, 2, number]), "100", None);
@@ -211,7 +214,8 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         assert!(wire.engine.drain_registered().is_empty());
 
         // The forgery does not exempt the address either.
-        (wire.marked, wire.nics) = (None, wire.nics[..3].to_vec());
+        wire.marked = None;
+        wire.nics = wire.nics[..3].to_vec();
         guess(&mut wire, UNKNOWN_SOURCE, OWN, 10);
         assert!(is_blocked(&wire));
     }

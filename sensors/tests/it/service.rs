@@ -85,8 +85,8 @@ fn a_call_without_a_bye_ends_by_a_481_by_its_session_timer_or_after_four_hours()
     host.call("timed", &[("Session-Expires", "90;refresher=uac")]);
     host.call("endless", &[]);
     assert_eq!(host.after(60).calls, Some(3));
-    let (probe, refresh) =
-        (host.in_call("forgotten", "INVITE", true), host.in_call("timed", "UPDATE", false));
+    let probe = host.in_call("forgotten", "INVITE", true);
+    let refresh = host.in_call("timed", "UPDATE", false);
     host.answer(&probe, 481, &[]);
     host.answer(&refresh, 200, &[("x", "90")]);
     assert_eq!([0, 121, 1, 14_217, 1].map(|seconds| host.after(seconds).calls), [2, 2, 1, 1, 0].map(Some));
@@ -115,7 +115,8 @@ fn a_ringing_call_counts_and_only_faults_of_the_system_are_failures() {
 fn two_legs_are_one_call_and_a_restart_of_the_system_ends_it() {
     for outgoing in ["first", "second"] {
         let mut host = Host::new();
-        let (first, second) = (host.invite((desk(0), PBX), "first"), host.invite((PBX, CARRIER), outgoing));
+        let first = host.invite((desk(0), PBX), "first");
+        let second = host.invite((PBX, CARRIER), outgoing);
         host.answer(&second, 200, &[]);
         host.answer(&first, 200, &[]);
         assert_eq!(host.summary().calls, Some(1));
@@ -166,7 +167,8 @@ fn neither_a_relayed_register_nor_a_response_with_another_branch_is_about_a_trun
 
 #[test]
 fn both_ends_forged_through_the_router_make_nothing_while_a_phone_next_door_counts() {
-    let (mut host, near) = (Host::new(), SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 77), 5060));
+    let mut host = Host::new();
+    let near = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 77), 5060);
     let converse = |host: &mut Host| {
         for (ends, method) in [((near, PBX), "REGISTER"), ((near, PBX), "INVITE"), ((PBX, near), "REGISTER")]
         {
@@ -229,7 +231,8 @@ fn tls_makes_the_counts_unknown_unless_the_system_reports() {
 
 #[test]
 fn a_visitor_over_tls_makes_the_counts_unknown_only_if_it_returns() {
-    let (mut host, visitor) = (Host::new(), |port| SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 66), port));
+    let mut host = Host::new();
+    let visitor = |port| SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 66), port);
     host.register(1, 3_600);
     host.visit(visitor(1));
     host.after(20);
@@ -327,7 +330,9 @@ proptest! {
         mut steps in prop::collection::vec(step(), 0..60),
         has_twin: bool,
     ) {
-        let (mut host, mut phones, mut calls) = (Host::new(), BTreeMap::new(), Vec::new());
+        let mut host = Host::new();
+        let mut phones = BTreeMap::new();
+        let mut calls = Vec::new();
         steps.splice(0..0, [Step::Refused(0, 401), Step::RestartPalisade]);
         for (name, step) in steps.into_iter().enumerate().map(|(index, step)| (index.to_string(), step)) {
             match step {
@@ -357,7 +362,8 @@ proptest! {
             for _ in 0..=u8::from(has_twin) {
                 host.tracker.ingest(activities.clone(), host.wire.now);
             }
-            let (summary, now) = (host.summary(), host.wire.now);
+            let summary = host.summary();
+            let now = host.wire.now;
             let registered = phones.values().filter(|until| now < **until).count();
             prop_assert_eq!((summary.phones, summary.calls), (Some(registered as u32), Some(calls.len() as u32)));
             prop_assert_eq!((summary.known_phones, summary.unreachable), (registered as u32, 0));

@@ -74,7 +74,8 @@ impl Ledger {
     /// sets it.
     pub(super) fn hash_at(&mut self, index: LogIndex) -> Option<[u8; 32]> {
         if index == self.last() && index.get().is_multiple_of(COMPARED_EVERY) {
-            let (model, views) = (&self.model, &self.views);
+            let model = &self.model;
+            let views = &self.views;
             self.hashes.entry(index).or_insert_with(|| projections::state_hash(model, views));
         }
         self.hashes.get(&index).copied()
@@ -212,7 +213,8 @@ impl Ledger {
 
     /// The state hash of models that are rebuilt from the whole log.
     pub(super) fn rebuild(&self) -> [u8; 32] {
-        let (mut model, mut views) = (Model::default(), ReadModels::default());
+        let mut model = Model::default();
+        let mut views = ReadModels::default();
         for entry in &self.entries {
             if let Ok(Some(envelope)) = envelope(entry) {
                 model.evolve(entry.index, &envelope);

@@ -142,7 +142,8 @@ mod tests {
     }
 
     fn operation(called: u64, answered: u64, kind: Kind) -> Operation<Kind> {
-        let (called, answered) = (Duration::from_secs(called), Duration::from_secs(answered));
+        let called = Duration::from_secs(called);
+        let answered = Duration::from_secs(answered);
         Operation { called, answered, kind }
     }
 

@@ -131,7 +131,8 @@ impl Protection {
         let (Some(node), Some(kernel)) = (host.node(), host.kernel()) else { return Ok(()) };
         let model = node.model();
         let now = model.last_accepted_at();
-        let (desired, kernel) = (live(firewall::desired(model, id, now), now), live(kernel.clone(), now));
+        let desired = live(firewall::desired(model, id, now), now);
+        let kernel = live(kernel.clone(), now);
         // If a stronger rule expires, a weaker one takes effect with the next convergence.
         let softly =
             |(address, until): (&IpAddr, &Timestamp)| desired.soft_blocked.get(address) == Some(until);

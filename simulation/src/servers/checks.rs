@@ -124,7 +124,8 @@ impl Checks {
         outcome: &TaskOutcome,
         machines: Machines<'_>,
     ) -> Result<(), Violation> {
-        let (state, is_done) = (self.model.compute(), *outcome == TaskOutcome::Completed);
+        let state = self.model.compute();
+        let is_done = *outcome == TaskOutcome::Completed;
         let Some(task) = state.task(id) else { return holds(false, || format!("{id} ends and never began")) };
         let server = task.server().and_then(|id| state.server(id));
         let has_effect = match &task.work {
@@ -171,7 +172,8 @@ impl Checks {
         };
         let former = if server.place == *to { at } else { to };
         let writes = |place: &PoolRef| Some(machines.store(place)?.volume(id, &place.pool)?.writes);
-        let (made, brought) = (writes(former), writes(&server.place));
+        let made = writes(former);
+        let brought = writes(&server.place);
         let runs_on =
             machines.engines.get(&former.host).is_some_and(|engine| engine.guests.contains_key(&id));
         // A move that turns back keeps what the server may have written at its target.
@@ -344,7 +346,9 @@ fn is_copied(state: &Compute, server: &Server) -> bool {
 }
 
 fn check_owners(state: &Compute) -> Result<(), Violation> {
-    let (mut names, mut addresses, mut macs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut addresses = BTreeSet::new();
+    let mut macs = BTreeSet::new();
     for Server { profile, .. } in state.servers() {
         let is_own = profile.addresses().all(|address| addresses.insert(address.address))
             && profile.nics.iter().all(|nic| macs.insert(nic.mac.0));

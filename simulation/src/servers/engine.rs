@@ -108,7 +108,8 @@ impl Engine {
     }
 
     pub(super) fn kill(&mut self, until: Duration) {
-        (self.back_at, self.process_id) = (self.back_at.max(Some(until)), self.process_id + 1);
+        self.back_at = self.back_at.max(Some(until));
+        self.process_id = self.process_id + 1;
         self.late.clear();
         self.late_grant = None;
     }
@@ -118,8 +119,11 @@ impl Engine {
         self.handed_over.clear();
         self.images.values_mut().for_each(|image| image.mounted_in = None);
         self.guests.clear();
-        (self.sequence, self.is_shutting_down) = (0, false);
-        (self.gates, self.agent, self.awaits_host) = (BTreeMap::new(), Agent::default(), Some(None));
+        self.sequence = 0;
+        self.is_shutting_down = false;
+        self.gates = BTreeMap::new();
+        self.agent = Agent::default();
+        self.awaits_host = Some(None);
         self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
     }
 
@@ -200,7 +204,8 @@ impl Engine {
     }
 
     pub(super) fn capabilities(&self) -> Option<HostCapabilities> {
-        let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+        let engine = EngineKind::Lxc;
+        let kind = StoreKind::Btrfs;
         let pool = |name: &String| Pool {
             name: name.clone(),
             kind: if name == SHARED { StoreKind::Rbd } else { kind },

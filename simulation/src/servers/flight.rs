@@ -157,7 +157,8 @@ impl Site {
             }
         };
         let sending = self.time_to_send(host, &planned.action).unwrap_or_default();
-        (flight.has_begun, flight.due) = (true, context.now + self.delay().max(sending));
+        flight.has_begun = true;
+        flight.due = context.now + self.delay().max(sending);
         report.map_or(FlightStatus::Pending, FlightStatus::Finished)
     }
 
@@ -171,7 +172,8 @@ impl Site {
         context: &StepContext<'_>,
     ) -> Option<Result<Output, Problem>> {
         let state = context.states.get(&host)?;
-        let (task, failed) = (state.task(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
+        let task = state.task(id)?;
+        let failed = Some(Err(problem(ProblemCode::EngineFailed)));
         let program = state.update_of(task)?.program.as_str();
         let runs = self
             .engines
@@ -332,7 +334,8 @@ impl Site {
             .snapshots
             .get(&key(&sent.from_pool))
             .ok_or_else(missing)?;
-        let (target, key) = (self.engines.get_mut(&sent.to_host).ok_or_else(missing)?, key(&sent.to_pool));
+        let target = self.engines.get_mut(&sent.to_host).ok_or_else(missing)?;
+        let key = key(&sent.to_pool);
         target.admit_stream(sent.epoch_token)?;
         let target = target.store(&mut self.ceph, &sent.to_pool, sent.epoch_token.server)?;
         if sent.is_return && !flight.has_begun {

@@ -122,7 +122,8 @@ fn run<'a>(
     kinds: impl IntoIterator<Item = (Kind, &'a PlainCluster, &'a str)>,
     one_in: u64,
 ) -> Result<BTreeMap<String, Work>, Violation> {
-    let (mut cases, mut all) = (0_u64, BTreeMap::<String, Work>::new());
+    let mut cases = 0_u64;
+    let mut all = BTreeMap::<String, Work>::new();
     for (kind, ready, prefix) in kinds {
         let mut plain = ready.clone();
         let id = begin(&mut plain, kind)?;
@@ -136,7 +137,8 @@ fn run<'a>(
                     continue;
                 }
                 let mut copy = plain.clone();
-                (copy.prng, copy.site.prng) = (Prng::new(cases), Prng::new(!cases));
+                copy.prng = Prng::new(cases);
+                copy.site.prng = Prng::new(!cases);
                 let work = suffer(&mut copy, id, interference).map_err(|Violation { checker, detail }| {
                     let tail: Vec<_> = copy.tail().collect();
                     let case = format!("{prefix}{kind:?}, {moment:?} {step:?}, {interference:?}");
@@ -219,7 +221,8 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
         is_forced,
         reason: String::new(),
     };
-    let (name, nic) = ("new".to_owned(), NicRequest::default());
+    let name = "new".to_owned();
+    let nic = NicRequest::default();
     let command = match kind {
         Kind::Pool => users::pool(HOME),
         Kind::Create => ComputeCommand::Create(users::new_server(&name), Vec::new(), None),

@@ -152,7 +152,8 @@ impl Site {
             .iter_mut()
             .filter(|(host, other_engine)| self.phones.has_working_agent(**host) && other_engine.has_power())
         {
-            let (held, mut own) = (engine.held(), Vec::new());
+            let held = engine.held();
+            let mut own = Vec::new();
             engine.agent.tick(&held, now, &mut own);
             acts.extend(own.into_iter().map(|act| (*host, act)));
         }
@@ -208,7 +209,8 @@ impl Site {
 
     /// Returns what the agents do next.
     fn deliver(&mut self, from: HostId, network: &str, frame: &Frame, now: Duration) -> Vec<(HostId, AgentAction)> {
-        let (mut acts, mut answers) = (Vec::new(), Vec::new());
+        let mut acts = Vec::new();
+        let mut answers = Vec::new();
         match frame {
             Frame::Loop => answers.extend((!self.phones.has(from, PathFault::Filtered)).then_some(Frame::Loop)),
             Frame::WhoHas(..) | Frame::WhoServes(..) if self.phones.has(from, PathFault::ProbesDropped) => {}

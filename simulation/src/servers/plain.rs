@@ -115,7 +115,8 @@ pub fn run_servers(seed: u64, defect: Option<EngineDefect>, echo: Option<Echo>) 
 
 impl PlainCluster {
     pub(super) fn new(seed: u64, defect: Option<EngineDefect>) -> Result<Self, Violation> {
-        let (mut prng, hosts) = (Prng::new(seed), first_hosts(3));
+        let mut prng = Prng::new(seed);
+        let hosts = first_hosts(3);
         let mut plain = Self {
             site: Site::new(prng.fork(), hosts, defect),
             now: Duration::ZERO,
@@ -127,7 +128,8 @@ impl PlainCluster {
             leader: Default::default(),
         };
         for host in hosts {
-            let (name, addresses) = (Text::new(format!("host-{host}").as_bytes()), vec![address_of(*host)]);
+            let name = Text::new(format!("host-{host}").as_bytes());
+            let addresses = vec![address_of(*host)];
             plain.lead(CommandBody::EnrolHost { host: *host, name, addresses, peer: None })?;
         }
         plain.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
@@ -223,7 +225,8 @@ impl PlainCluster {
         }
         let replayed = usize::try_from(self.prng.below(MOST_REPLAYED)).unwrap_or(0);
         host.applied = host.applied.saturating_sub(replayed);
-        (host.down_until, host.lags_until) = (host.down_until.max(until), until + 6 * STEP);
+        host.down_until = host.down_until.max(until);
+        host.lags_until = until + 6 * STEP;
         self.in_flight.retain(|(_, _, from, _)| *from != id);
     }
 
@@ -315,7 +318,8 @@ impl PlainCluster {
                 })?;
             }
         }
-        let (state, (lapses, since)) = (self.site.model().compute(), &mut self.leader);
+        let state = self.site.model().compute();
+        let (lapses, since) = &mut self.leader;
         lapses.follow(state, self.now);
         let leader =
             Leader { host: HostId::new(0), since: *since, now: self.now, log_now: START.after(self.now) };
@@ -359,7 +363,8 @@ impl PlainCluster {
         id: CommandId,
         body: CommandBody,
     ) -> Result<Option<Rejection>, Violation> {
-        let (model, now) = (self.site.model(), START.after(self.now));
+        let model = self.site.model();
+        let now = START.after(self.now);
         let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
         let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
         let events = match decide(model, &command, now) {

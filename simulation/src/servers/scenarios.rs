@@ -126,7 +126,8 @@ impl Fixture {
 
     /// Asks for a takeover from the newest point at a host. Returns whether it was accepted.
     fn take_over(&mut self, to: HostId) -> Result<bool, Violation> {
-        let (server, reason) = (self.pbx, String::new());
+        let server = self.pbx;
+        let reason = String::new();
         let point = self.plain.state().replicas(self.server()?).rfind(|point| point.place.host == to);
         let point = point.map(|point| point.id);
         let takeover = ComputeCommand::Takeover { server, to, point, is_forced: false, reason };
@@ -356,7 +357,8 @@ fn an_old_point_needs_a_person(fixture: &mut Fixture) -> Checked {
 
 fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     let other = fixture.create("other", Some(HOME))?;
-    let (first, last) = (fixture.pbx.max(other), fixture.pbx.min(other));
+    let first = fixture.pbx.max(other);
+    let last = fixture.pbx.min(other);
     fixture.ask(ComputeCommand::Change(first, ServerChange::default(), vec![ServerOption::Priority(5)]))?;
     fixture.ask(ComputeCommand::SetOverbooking(100))?;
     let memory_bytes = fixture.server()?.profile.memory_bytes;
@@ -373,7 +375,8 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
 /// The reconciler drops an outdated start that it has not sent yet. Only the epoch refuses one that
 /// is on its way, and the matrix has no request that is slow enough for that.
 fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> Checked {
-    let (pbx, start) = (fixture.pbx, ActionKey::Power(fixture.pbx));
+    let pbx = fixture.pbx;
+    let start = ActionKey::Power(fixture.pbx);
     fixture.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
     // The server crashes during the first copy, so its host starts it again.
     fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.guests.clear());
@@ -484,7 +487,8 @@ fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -
 
 fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     fixture.choose(FailoverMode::Automatic, None)?;
-    let (pbx, before) = (fixture.pbx, fixture.server()?.condition.clone());
+    let pbx = fixture.pbx;
+    let before = fixture.server()?.condition.clone();
     let has_begun =
         |plain: &PlainCluster| plain.state().open_tasks().any(|task| task.server() == Some(pbx) && task.is_failover());
     for _ in 0..30 {

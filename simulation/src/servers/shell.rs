@@ -239,7 +239,8 @@ impl Site {
         if !self.phones.has_agents {
             return;
         }
-        let (watch, mut found) = (shell.watch.get_or_insert(Watch::new(*host)), Default::default());
+        let watch = shell.watch.get_or_insert(Watch::new(*host));
+        let mut found = Default::default();
         let orders = watch.orders(at.compute, &unheard, at.now);
         if engine.is_up() {
             engine.agent.order(&orders, at.now);

@@ -146,7 +146,9 @@ pub(super) fn rescue(
 ) -> Option<ComputeCommand> {
     let mut lost = state.servers().filter(|server| is_away(server.place.host));
     let point = lost.find_map(|server| state.replicas(server).rfind(|point| !is_away(point.place.host)))?;
-    let (server, to, is_forced) = (point.server, point.place.host, prng.chance(30));
+    let server = point.server;
+    let to = point.place.host;
+    let is_forced = prng.chance(30);
     prng.chance(300).then(|| ComputeCommand::Takeover {
         server,
         to,
@@ -158,7 +160,8 @@ pub(super) fn rescue(
 
 pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<ComputeCommand> {
     let host = *prng.pick(hosts)?;
-    let (servers, plans): (Vec<_>, Vec<_>) = (state.servers().collect(), state.plans().collect());
+    let servers: Vec<_> = state.servers().collect();
+    let plans: Vec<_> = state.plans().collect();
     let has_room = servers.len() < MOST_SERVERS;
     if state.networks().next().is_none() {
         return network();
@@ -267,9 +270,11 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
 
 /// Adds, changes or removes an address. The second network has another bridge, and so needs a card.
 fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<ComputeCommand> {
-    let (name, bridge) = ("wan".to_owned(), "br1".to_owned());
+    let name = "wan".to_owned();
+    let bridge = "br1".to_owned();
     if state.network(&name).is_none() {
-        let (range, gateway) = ("2001:db8::/125".parse().ok()?, "2001:db8::1".parse().ok()?);
+        let range = "2001:db8::/125".parse().ok()?;
+        let gateway = "2001:db8::1".parse().ok()?;
         let network = ServerNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
         return Some(ComputeCommand::add_plain_network(network));
     }

@@ -58,7 +58,8 @@ impl World {
     fn work_on(&mut self, id: HostId) {
         self.meet(id);
         let Some(host) = self.hosts.get(&id) else { return };
-        let (process_id, fetches) = (host.process_id(), host.chapter_worker.fetches_from().is_some());
+        let process_id = host.process_id();
+        let fetches = host.chapter_worker.fetches_from().is_some();
         let after = self.prng.up_to(if fetches { FETCH_WITHIN } else { WORK_WITHIN });
         self.schedule(after, Event::ChapterWorkerFinishes(id, process_id));
     }
@@ -100,8 +101,9 @@ impl World {
         let mut others = if has_chore { self.others(id) } else { Others::default() };
         others.0.retain(|other| self.is_connected(id, other.host));
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
-        let (process_id, fetches, checks_all) =
-            (host.process_id(), host.chapter_worker.fetches_from(), host.chapter_worker.checks_all());
+        let process_id = host.process_id();
+        let fetches = host.chapter_worker.fetches_from();
+        let checks_all = host.chapter_worker.checks_all();
         let finished = host.chapter_worker.finish(&mut others);
         if let Ok(Progress::Done(Some(Input::Mended(mended)))) = &finished {
             host.note_mended(mended, checks_all)?;

@@ -219,7 +219,8 @@ impl Host {
     /// The host has checked its log and its newest chapters, and runs. The rest is checked afterwards.
     pub(crate) fn note_booted(&mut self) -> Result<(), Violation> {
         let data = self.drive.place().1;
-        let (wal, first) = (data.join("wal"), chapter::directory_of(data, self.first_checked));
+        let wal = data.join("wal");
+        let first = chapter::directory_of(data, self.first_checked);
         // The names of the chapters' folders sort as their numbers do.
         let is_checked = |path: &PathBuf| {
             path.starts_with(&wal) || (path.starts_with(chapter::directory(data)) && first <= *path)

@@ -108,7 +108,8 @@ impl World {
                 self.confirm(ticket);
                 let node = self.hosts.get(&id).and_then(Host::node);
                 if let (Some(node), Some((_, called))) = (node, self.reads.remove(&ticket)) {
-                    let (version, applied) = (node.model().settings().version, node.applied());
+                    let version = node.model().settings().version;
+                    let applied = node.applied();
                     ensure(index <= applied, Checker::Linear, || {
                         format!("host {id} answers a read before it has applied it: {index} of {applied}")
                     })?;
@@ -169,7 +170,8 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.drive.wants_to_write()) else {
             return Ok(());
         };
-        let (released, process_id) = (host.drive.take(), host.process_id());
+        let released = host.drive.take();
+        let process_id = host.process_id();
         let stalled = host.stalls_until.saturating_sub(self.now);
         let after = self.faults.sync_time().max(stalled);
         self.schedule(after, Event::WriterFinishes(id, process_id));
@@ -178,7 +180,8 @@ impl World {
 
     pub(super) fn writer_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
-        let (process_id, down) = (host.process_id(), host.down_after_write);
+        let process_id = host.process_id();
+        let down = host.down_after_write;
         let doomed = host.drive.active_write_fault();
         let released = match (host.drive.finish(), doomed) {
             // The product ends the process after any write error, and an interrupted write got no
@@ -208,7 +211,8 @@ impl World {
     pub(super) fn writer_idles(&mut self, id: HostId) -> Result<(), Violation> {
         match self.hosts.get_mut(&id).filter(|host| host.drive.is_idle()) {
             Some(host) => {
-                let (doomed, down) = (host.drive.active_write_fault(), host.down_after_write);
+                let doomed = host.drive.active_write_fault();
+                let down = host.down_after_write;
                 // Without a spare file, the log continues until it needs one.
                 let is_more = matches!(host.drive.prepare_spares(), Ok(SpareProgress::Working));
                 host.spool.prepare_spare();
@@ -253,7 +257,9 @@ impl std::fmt::Display for Shown<'_> {
         match self.0 {
             PeerMessage::Raft(raft) => {
                 let entries = raft.entries.len();
-                let (kind, term, index) = (raft.msg_type, raft.term, raft.index);
+                let kind = raft.msg_type;
+                let term = raft.term;
+                let index = raft.index;
                 write!(f, "{kind:?} term {term} index {index} commit {} +{entries}", raft.commit)
             }
             PeerMessage::Ping { .. } => f.write_str("ping"),

@@ -92,7 +92,8 @@ impl World {
             return;
         }
         self.administrator.machines += 1;
-        let (token, verifier) = (JoinTokenId::new(self.prng.bytes()), self.prng.bytes());
+        let token = JoinTokenId::new(self.prng.bytes());
+        let verifier = self.prng.bytes();
         let role = if self.prng.chance(150) { HostRole::SensorOnly } else { HostRole::VoterCapable };
         let issue = CommandBody::IssueJoinToken { token, verifier, role, seconds: None };
         let submission = self.workload.administer(self.now, issue);
@@ -236,7 +237,7 @@ impl World {
         }
         if let CommandBody::IssueJoinToken { token, .. } = submission.body {
             let number = self.administrator.machines;
-            let (token, address) = (token, IpAddr::from([10, 0, 1, number]));
+            let address = IpAddr::from([10, 0, 1, number]);
             let name = Text::new(format!("machine-{token}").as_bytes());
             let peer = SocketAddr::new(address, PORT);
             let join =

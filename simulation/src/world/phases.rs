@@ -88,13 +88,16 @@ fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Tra
     match lived.unwrap_or_else(|panic| Err(panicked(panic))) {
         Ok(()) => {
             let mut counters = world.counters;
-            (counters.time, counters.entries) = (world.now, world.checks.entries());
+            counters.time = world.now;
+            counters.entries = world.checks.entries();
             counters.servers = world.site().map(|site| site.work()).unwrap_or_default();
             Ok((counters, world.trace))
         }
         Err(violation) => {
-            let (seed, trace_hash) = (options.seed, world.trace.hash());
-            let (faults, tail) = (world.faults.on(), world.trace.into_tail());
+            let seed = options.seed;
+            let trace_hash = world.trace.hash();
+            let faults = world.faults.on();
+            let tail = world.trace.into_tail();
             Err(Box::new(Failure { seed, trace_hash, violation, faults, tail }))
         }
     }
@@ -169,7 +172,8 @@ impl World {
     fn is_erased(&self) -> bool {
         self.living().all(|host| {
             let Some(node) = host.node() else { return false };
-            let (chapters, old) = (node.model().chapters(), host.now(self.now).wall.before(OLD));
+            let chapters = node.model().chapters();
+            let old = host.now(self.now).wall.before(OLD);
             let erased = chapters.erased_upto();
             let is_due = chapters
                 .iter()
@@ -286,11 +290,13 @@ impl World {
         });
         let unsettled = self.living().filter_map(|host| Some((host, host.node()?)));
         let unsettled = unsettled.flat_map(|(host, node)| {
-            let (id, stray) = (host.id, host.stray());
+            let id = host.id;
+            let stray = host.stray();
             self.unsettled(host, node).map(move |what| format!("host {id} {what} {stray:?}"))
         });
         let hosts: Vec<String> = unsettled.chain(hosts).collect();
-        let (open, missing) = (self.workload.open_submissions(), self.checks.missing(&self.hosts));
+        let open = self.workload.open_submissions();
+        let missing = self.checks.missing(&self.hosts);
         let pending_work: Vec<String> = self.pending_work().map(str::to_owned).chain(self.pending_work_of_servers()).collect();
         format!("{pending_work:?}; {open} open wishes, observations {missing}, hosts: {}", hosts.join("; "))
     }

@@ -35,7 +35,8 @@ impl World {
 
     pub(super) fn spool_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
-        let (down, doomed) = (host.down_after_write, host.drive.active_write_fault());
+        let down = host.down_after_write;
+        let doomed = host.drive.active_write_fault();
         let finished = host.spool.finish();
         for record in &finished.durable {
             self.checks.spooled(id, record, Room::There)?;

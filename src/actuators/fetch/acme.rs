@@ -173,7 +173,8 @@ impl Authority {
             order.state().authorizations.len() <= names.len(),
             "the authority wants more proofs than names"
         );
-        let (mut all, mut challenges) = (order.authorizations(), Vec::new());
+        let mut all = order.authorizations();
+        let mut challenges = Vec::new();
         while let Some(handle) = all.next().await.transpose().map_err(explain)? {
             let name = handle.identifier().to_string();
             ensure!(names.contains(&name), "the authority wants a proof for {name}, which was not ordered");
@@ -226,7 +227,8 @@ impl Order {
 
     /// Has the authority sign this key.
     pub async fn finish(mut self, key_pem: &str) -> anyhow::Result<Issued> {
-        let (key, mut request) = (KeyPair::from_pem(key_pem)?, CertificateParams::new(self.names.clone())?);
+        let key = KeyPair::from_pem(key_pem)?;
+        let mut request = CertificateParams::new(self.names.clone())?;
         request.distinguished_name = DistinguishedName::new();
         // Older phones look only there.
         if let Some(name) = self.names.iter().find(|name| name.len() <= MAX_COMMON_NAME) {
@@ -298,11 +300,11 @@ mod tests {
 
     #[test]
     fn a_chain_must_have_the_ordered_names_and_key_and_brings_no_key_of_its_own() {
-        let (names, [key, other]) =
-            (vec!["pbx.example.com".to_owned()], [(); 2].map(|()| KeyPair::generate().unwrap()));
+        let names = vec!["pbx.example.com".to_owned()];
+        let [key, other] = [(); 2].map(|()| KeyPair::generate().unwrap());
         let mut params = CertificateParams::new(names.clone()).unwrap();
-        (params.not_before, params.not_after) =
-            (rcgen::date_time_ymd(2027, 1, 1), rcgen::date_time_ymd(2027, 4, 1));
+        params.not_before = rcgen::date_time_ymd(2027, 1, 1);
+        params.not_after = rcgen::date_time_ymd(2027, 4, 1);
         let chain = params.self_signed(&key).unwrap().pem();
         let issued = checked(&(other.serialize_pem() + &chain), &key, &names).unwrap();
         assert_eq!(issued.pem, key.serialize_pem() + &chain);

@@ -278,7 +278,8 @@ impl Session<'_> {
     }
 
     async fn read_reply(&mut self) -> Result<Response, Undelivered> {
-        let (mut limited, mut answer) = ((&mut self.stream).take(MAX_ANSWER), String::new());
+        let mut limited = (&mut self.stream).take(MAX_ANSWER);
+        let mut answer = String::new();
         loop {
             let mut line = Vec::new();
             limited.read_until(b'\n', &mut line).await.map_err(broke_off)?;
@@ -389,7 +390,8 @@ mod tests {
             ("SSH-2.0-OpenSSH\r\n", None, "< SSH-2.0-OpenSSH"),
             (&endless, None, "< 250-more"),
         ] {
-            let (mut dialogue, stream) = (Vec::new(), io::Cursor::new(sent.as_bytes().to_vec()));
+            let mut dialogue = Vec::new();
+            let stream = io::Cursor::new(sent.as_bytes().to_vec());
             let heard =
                 Session { stream: BufReader::new(Box::new(stream)), dialogue: &mut dialogue }.read_reply().await;
             assert_eq!(heard.ok().map(|answer| u16::from(answer.code())), code, "{last_line}");

@@ -44,7 +44,8 @@ impl MockHttpServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
-        let (acceptor, heard) = (TlsAcceptor::from(Arc::new(tls)), Arc::clone(&asked));
+        let acceptor = TlsAcceptor::from(Arc::new(tls));
+        let heard = Arc::clone(&asked);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let Ok(mut stream) = acceptor.accept(stream).await else {
@@ -179,7 +180,8 @@ async fn private_addresses_are_refused_unless_the_configuration_names_them() {
 
 #[tokio::test]
 async fn a_server_must_have_a_certificate_for_its_name() {
-    let (server, other) = (MockHttpServer::start("proof").await, MockHttpServer::start("other").await);
+    let server = MockHttpServer::start("proof").await;
+    let other = MockHttpServer::start("other").await;
     let url = format!("https://localhost:{}/list", server.port);
     let refused = server.get_with(&other.fetcher(), &url, None).await.unwrap_err();
     assert!(refused.contains("invalid peer certificate"), "{refused}");

@@ -46,7 +46,8 @@ pub(super) fn chains(
     block_ports: &[PortRange],
     is_loaded: impl Fn(Option<Country>) -> bool,
 ) -> Chains {
-    let (mut chains, mut jumps) = (Chains::new(), Vec::new());
+    let mut chains = Chains::new();
+    let mut jumps = Vec::new();
     for customer in customers {
         let mut rules = list_rules(customer);
         if customer.geo.is_on && sets_of(&customer.geo).all(&is_loaded) {

@@ -399,7 +399,8 @@ impl Kernel {
     /// batch adds.
     fn plan_open_ports(&self, address: IpAddr, batch: &mut Batch) {
         let set = SetId::new(List::PortBlocks, Family::of(address));
-        let (first, last) = (Single::new(address, 0), Single::new(address, u16::MAX));
+        let first = Single::new(address, 0);
+        let last = Single::new(address, u16::MAX);
         let asked =
             batch.wanted.range((set, first.into())..=(set, last.into())).map(|((_, range), _)| range.only());
         let ports: Vec<Single> = self.mirror.between(set, first, last).chain(asked).collect();
@@ -455,7 +456,8 @@ impl Kernel {
     /// Compares the interval sets of a family with the lists. Removals precede additions, for they
     /// may overlap.
     fn plan_networks(&mut self, family: Family, edits: &mut Vec<Edit>) -> Result<(), FirewallError> {
-        let (denied, blocked) = (self.lists.denied_nets(family), self.lists.blocked_nets(family));
+        let denied = self.lists.denied_nets(family);
+        let blocked = self.lists.blocked_nets(family);
         let wanted = [
             (List::AllowedNets, self.passing.family(family)),
             (List::DeniedNets, &denied),

@@ -203,7 +203,8 @@ impl Layout {
         devices.sort();
         devices.dedup();
         let traffic = Traffic::of_sip(sip_ports.to_vec());
-        let (traffic, fast_path) = (traffic.checked()?, UseFastPath::default());
+        let traffic = traffic.checked()?;
+        let fast_path = UseFastPath::default();
         Ok(Self { devices, table, traffic, fast_path, is_everywhere: false, awake: BTreeSet::new() })
     }
 
@@ -285,7 +286,8 @@ impl Traffic {
     fn checked(self) -> Result<Self, LayoutError> {
         let Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers } = self;
         let system_ports = merged_ports(&system_ports)?;
-        let (sip_ports, block_ports) = (merged_ports(&sip_ports)?, merged_ports(&block_ports)?);
+        let sip_ports = merged_ports(&sip_ports)?;
+        let block_ports = merged_ports(&block_ports)?;
         if sip_ports.is_empty() || MAX_PORT_RANGES < sip_ports.len() {
             return Err(LayoutError::PortRanges(sip_ports.len()));
         }
@@ -300,7 +302,9 @@ impl Traffic {
 impl Default for Layout {
     fn default() -> Self {
         let traffic = Traffic::of_sip(vec![PortRange { first: 5060, last: 5060 }]);
-        let (devices, table, awake) = (Vec::new(), TableName::default(), BTreeSet::new());
+        let devices = Vec::new();
+        let table = TableName::default();
+        let awake = BTreeSet::new();
         Self { devices, table, traffic, fast_path: UseFastPath::default(), is_everywhere: false, awake }
     }
 }
@@ -397,7 +401,8 @@ mod tests {
     }
 
     fn with_ports(sip_ports: &[PortRange], block_ports: &[PortRange]) -> Result<Layout, LayoutError> {
-        let (sip_ports, block_ports) = (sip_ports.to_vec(), block_ports.to_vec());
+        let sip_ports = sip_ports.to_vec();
+        let block_ports = block_ports.to_vec();
         Layout::default().with_traffic(Traffic { block_ports, ..Traffic::of_sip(sip_ports) })
     }
 

@@ -190,7 +190,8 @@ fn drop_unless_home(set: SetId, ports: &str) -> Rule {
 /// The rule of a set of blocks at one system. Its own set comes first, so that any other packet
 /// costs one lookup in a set that is nearly always empty.
 fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
-    let (name, protocol) = (set.name(), protocol(set.family));
+    let name = set.name();
+    let protocol = protocol(set.family);
     let phone = format!("{protocol} saddr . {protocol} daddr . th sport");
     let source = if set.list == List::AroundPhones {
         let site = if set.family == Family::V6 { " & ffff:ffff:ffff:ffff::" } else { "" };
@@ -264,7 +265,8 @@ fn limit(meter: Meter, sip: &str) -> Rule {
 /// Drops what unknown sources send to a flooded address beyond their common rate. The address comes
 /// first: nearly always none is flooded, and a packet costs one lookup in an empty set.
 fn limit_unknown_sources(meter: Meter, sip: &str) -> Rule {
-    let (name, protocol) = (meter.name(), protocol(meter.family));
+    let name = meter.name();
+    let protocol = protocol(meter.family);
     let [flooded, home] = [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
     let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
@@ -374,7 +376,9 @@ impl Script {
             self.set(layout, set);
         }
         for meter in Meter::ALL {
-            let (name, kind, size) = (meter.name(), kind(meter.family), meter.size());
+            let name = meter.name();
+            let kind = kind(meter.family);
+            let size = meter.size();
             self.line(format_args!(
                 "add set {family} {table} {name} {{ type {kind}; flags dynamic,timeout; timeout 10m; size {size}; }}"
             ));

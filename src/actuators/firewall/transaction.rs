@@ -249,7 +249,8 @@ mod tests {
 
     #[test]
     fn a_refused_step_takes_the_form_that_the_kernel_asks_for() {
-        let (add, put) = (Form::Add { timeout: TIMEOUT }, Form::Put { timeout: TIMEOUT });
+        let add = Form::Add { timeout: TIMEOUT };
+        let put = Form::Put { timeout: TIMEOUT };
         assert_eq!(after(add, errno::EXISTS), Some(put));
         assert_eq!(after(add, errno::FULL), Some(Form::Left));
         assert_eq!(after(put, errno::FULL), Some(Form::Left));

@@ -54,7 +54,8 @@ struct Cluster {
 
 /// One chapter for the set-up and one for a day, whose routine is stored as version 0.2.0 did.
 pub(super) fn run(day: &Day) -> anyhow::Result<()> {
-    let (servers, rounds) = (day.servers, day.hours * ROUNDS_AN_HOUR);
+    let servers = day.servers;
+    let rounds = day.hours * ROUNDS_AN_HOUR;
     let start = seed::now().before(ROUND * (rounds + 23));
     let mut cluster =
         Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0, has_expiry: false };
@@ -76,13 +77,16 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
 /// Days with the usual chapters. In each round one address attacks, and each hour a person blocks
 /// one.
 pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
-    let (servers, rounds) = (age.servers, age.days * 24 * ROUNDS_AN_HOUR);
+    let servers = age.servers;
+    let rounds = age.days * 24 * ROUNDS_AN_HOUR;
     let start = seed::now().before(ROUND * (rounds + 23));
     let mut cluster =
         Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0, has_expiry: true };
     cluster.set_up(servers, 0)?;
     cluster.cut()?;
-    let (set_up, mut failure, mut written) = (std::mem::take(&mut cluster.log), Ok(()), 0);
+    let set_up = std::mem::take(&mut cluster.log);
+    let mut failure = Ok(());
+    let mut written = 0;
     let days = (0..rounds).map_while(|round| {
         cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
         failure = cluster.live(round);
@@ -104,7 +108,8 @@ fn draw(count: &mut u64) -> [u8; 16] {
 }
 
 fn capabilities() -> HostCapabilities {
-    let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
+    let engine = EngineKind::Lxc;
+    let kind = StoreKind::Btrfs;
     HostCapabilities {
         engines: vec![(engine, None)],
         stores: vec![(kind, None)],
@@ -223,7 +228,8 @@ impl Cluster {
         let id = CommandId::new(draw(&mut self.draws));
         self.submit(FIRST, id, CommandBody::Observe(AttackEvent::Observed(replay::attack(source(20)))))?;
         if round.is_multiple_of(ROUNDS_AN_HOUR) {
-            let (by, id) = (Actor::Administrator(Text::new(b"ana")), CommandId::new(draw(&mut self.draws)));
+            let by = Actor::Administrator(Text::new(b"ana"));
+            let id = CommandId::new(draw(&mut self.draws));
             let block =
                 CommandBody::BlockAddress { source: source(23), seconds: Some(3_600), note: Text::default() };
             self.submit_as(by.into(), FIRST, id, block)?;
@@ -253,7 +259,8 @@ impl Cluster {
         let next =
             |state: &Compute| state.open_tasks().find_map(|task| Some((task.id, task.host(), task.step()?)));
         while let Some((task, host, step)) = next(self.state()) {
-            let (bytes, millis) = (self.number().into(), u64::from(self.number() % 2_000));
+            let bytes = self.number().into();
+            let millis = u64::from(self.number() % 2_000);
             let rate = Rate { bytes, millis, busy_millis: millis, limiter: Limiter::TooLittleData };
             let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate });
             let result = Ok(if step == Step::Send { sent } else { Output::Done });

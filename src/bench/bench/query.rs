@@ -40,7 +40,8 @@ struct FoldMeasurement {
 /// Replays the attacks and measures the queries.
 pub(super) fn run(rows: u64) -> anyhow::Result<()> {
     let mut views = ReadModels::default();
-    let (mut spent, mut block) = (Duration::ZERO, Vec::new());
+    let mut spent = Duration::ZERO;
+    let mut block = Vec::new();
     let entries = Rows::new(rows, SEED, END).map(|envelope| envelope.encode());
     for (index, entry) in (1..).map(LogIndex::new).zip(entries) {
         block.push((index, entry?));
@@ -115,7 +116,8 @@ fn questions(views: &ReadModels) {
     }
     let filter = days(90);
     ask("rate-90-days", log, move |log| log.rate(&filter, Duration::from_secs(3_600)).len());
-    let (filter, first) = (days(1), Page { skip: 0, take: PER_PAGE });
+    let filter = days(1);
+    let first = Page { skip: 0, take: PER_PAGE };
     ask("sources-24-hours", log, move |log| log.by_source(&filter, first).total);
     let filter = days(90);
     ask("sources-90-days", log, move |log| log.by_source(&filter, first).total);
@@ -129,7 +131,8 @@ fn names() -> KnownNames {
         let [.., third, last] = number.to_be_bytes();
         let network = IpNet::from(IpAddr::from([45, 141, 164 + third, last]));
         let text = |kind: &str, number: usize| Text::new(format!("{kind} {number}").as_bytes());
-        let (name, customer) = (text("system", number), text("customer", number % 1_000));
+        let name = text("system", number);
+        let customer = text("customer", number % 1_000);
         EndpointNamed { network, name, customer, by: Actor::System }.into()
     });
     let recorded = |event| Recorded { observed_at: END, salt: Salt::default(), event };
@@ -154,14 +157,16 @@ struct QueryMeasurement {
 
 /// Each answer starts with a copy of the log, as the API's does.
 fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
-    let (mut times, mut answer) = (Times::default(), 0);
+    let mut times = Times::default();
+    let mut answer = 0;
     let began = Instant::now();
     while times.count() < ASKED && began.elapsed() < ASKED_FOR {
         let started = Instant::now();
         answer = black_box(question(&log.clone()));
         times.push(started.elapsed());
     }
-    let (p50_us, p99_us) = (micros(times.permille(500)), micros(times.permille(990)));
+    let p50_us = micros(times.permille(500));
+    let p99_us = micros(times.permille(990));
     measurement::print_of("query", name, QueryMeasurement { p50_us, p99_us, answer, times: times.count() });
 }
 
@@ -174,8 +179,11 @@ pub(super) fn write_rows(rows: u64, path: &Path) -> anyhow::Result<()> {
             let Event::Attack(AttackEvent::Observed(attack)) = event else { continue };
             let AttackObserved { source, victim, attack, user_agent, account, line, country, .. } = attack;
             let country = country.map(|country| country.to_string()).unwrap_or_default();
-            let (agent, account, line) = (user_agent.visible(), account.visible(), line.visible());
-            let (at, host) = (accepted_at.nanos() / 1_000, origin.host);
+            let agent = user_agent.visible();
+            let account = account.visible();
+            let line = line.visible();
+            let at = accepted_at.nanos() / 1_000;
+            let host = origin.host;
             writeln!(
                 out,
                 "{number}\t{at}\t{source}\t{victim}\t{}\t{agent}\t{country}\t{host}\t{account}\t{line}",

@@ -52,7 +52,8 @@ pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
 
 /// Decodes and applies every entry, as a host does at its start.
 fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
-    let (mut model, mut views) = (Model::default(), ReadModels::default());
+    let mut model = Model::default();
+    let mut views = ReadModels::default();
     let started = processor_time()?;
     for (index, (bytes, _)) in (1..).zip(log) {
         let envelope = Envelope::decode(bytes).context("decode an entry that was just encoded")?;
@@ -65,7 +66,9 @@ fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
 /// Entries with the number of their events: what the rules make of attacks from ever new addresses
 /// and of strikes.
 fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
-    let (mut model, mut log, mut made) = (Model::default(), Vec::new(), 0);
+    let mut model = Model::default();
+    let mut log = Vec::new();
+    let mut made = 0;
     let mut number = 0_u32;
     while made < events {
         number += 1;

@@ -80,7 +80,9 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
         }),
     };
     let mut wal = Wal::create(Arc::new(StdDisk), &config.data, setup, config.cluster.first_members())?;
-    let (mut log, mut entries, mut bytes) = (log.peekable(), Vec::new(), 0);
+    let mut log = log.peekable();
+    let mut entries = Vec::new();
+    let mut bytes = 0;
     for index in (1..).map(LogIndex::new) {
         let Some(envelope) = log.next() else { break };
         let data = envelope.encode()?;
@@ -97,10 +99,12 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
 
 /// Cuts the log into chapters of the size that a leader chooses.
 fn add_cut(envelope: &mut Envelope, index: LogIndex) {
-    let (last, size) = (index.get() - 1, ChapterLimits::default().entries);
+    let last = index.get() - 1;
+    let size = ChapterLimits::default().entries;
     if 0 < last && last.is_multiple_of(size) {
         let cut = ChapterCut { chapter: ChapterNumber::new(last / size), last: LogIndex::new(last) };
-        let (observed_at, salt) = (envelope.accepted_at, Salt::new([0x5a; 16]));
+        let observed_at = envelope.accepted_at;
+        let salt = Salt::new([0x5a; 16]);
         envelope.events.push(Recorded { observed_at, salt, event: cut.into() });
     }
 }

@@ -106,7 +106,9 @@ struct WriterMeasurement {
 
 /// Prints the medians of a lane's rounds.
 fn print_contender(name: &str, rounds: &mut [Vec<Measured>], contender: usize, writer: Option<WriterMeasurement>) {
-    let (mut rates, mut middles, mut slowest) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rates = Vec::new();
+    let mut middles = Vec::new();
+    let mut slowest = Vec::new();
     for round in rounds.iter_mut().filter_map(|round| round.get_mut(contender)) {
         rates.push(round.per_second());
         middles.push(round.times.permille(500).as_secs_f64());

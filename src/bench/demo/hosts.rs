@@ -84,7 +84,8 @@ impl<'a> Hosts<'a> {
         let host = self.hosts.get(number).context("find the host")?;
         let process = self.serve(number, &host.configuration, &host.log)?;
         let host = self.hosts.get_mut(number).context("find the host")?;
-        (host.process, host.has_ended) = (process, false);
+        host.process = process;
+        host.has_ended = false;
         Ok(())
     }
 

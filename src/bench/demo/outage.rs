@@ -43,8 +43,12 @@ impl Outage {
         servers: &EngineServices<'_>,
         traffic: &Traffic,
     ) -> anyhow::Result<Option<String>> {
-        let (host, server, customer) = (BANK.host_name(), BANK.server(), BANK.display_name);
-        let (now, waited, delay) = (Instant::now(), self.since.elapsed(), self.delay.as_secs());
+        let host = BANK.host_name();
+        let server = BANK.server();
+        let customer = BANK.display_name;
+        let now = Instant::now();
+        let waited = self.since.elapsed();
+        let delay = self.delay.as_secs();
         let is_due = is_enter_pressed() || self.delay <= waited;
         let (phase, news) = match self.phase {
             Phase::Copying if would_fail_over(hosts) => (
@@ -75,7 +79,8 @@ impl Outage {
                 return Ok(None);
             }
         };
-        (self.phase, self.since) = (phase, now);
+        self.phase = phase;
+        self.since = now;
         Ok(Some(news))
     }
 }

@@ -51,8 +51,8 @@ impl<'a> EngineServices<'a> {
             "building the template {} from Debian's packages; the first time takes some minutes",
             self.template
         );
-        let (client, context) =
-            (Client::beside(&host.configuration.with_file_name("data")), CallContext::default());
+        let client = Client::beside(&host.configuration.with_file_name("data"));
+        let context = CallContext::default();
         std::thread::scope(|scope| {
             let fetching =
                 scope.spawn(|| engines::fetch_template(self.template, cache, client.directory(), &context));
@@ -94,7 +94,9 @@ impl<'a> EngineServices<'a> {
 
 fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Result<()> {
     let DemoCustomer { name, display_name, phones, .. } = customer;
-    let (server, host, address) = (customer.server(), customer.host_name(), customer.sip().ip());
+    let server = customer.server();
+    let host = customer.host_name();
+    let address = customer.sip().ip();
     let memory = if template == STAND_IN { "128M" } else { "512M" };
     run(hosts, 0, &format!("customer add {name}"), &["--display-name", display_name])?;
     let place = format!("--customer {name} --host {host} --network LAN --address {address}");

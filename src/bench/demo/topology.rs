@@ -187,7 +187,9 @@ impl Topology {
             .with_context(|| format!("show the console on {console} (choose another with --console)"))?;
         let path = folder.join("console.sock");
         let target = SocketAddr::from(([127, 0, 0, 1], INNER_CONSOLE_PORT));
-        let (inner_path, inner_stop, outer_stop) = (path.clone(), stop.clone(), stop.clone());
+        let inner_path = path.clone();
+        let inner_stop = stop.clone();
+        let outer_stop = stop.clone();
         let inner =
             self.spawn(DemoNamespace::Host1, move || report(relay::inner(&inner_path, target, &inner_stop)))?;
         let outer = std::thread::Builder::new()

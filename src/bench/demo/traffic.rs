@@ -85,7 +85,9 @@ impl Traffic {
 }
 
 fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
-    let (listen, tap, stop) = (topology.registrar(host), topology.tap(host)?, stop.clone());
+    let listen = topology.registrar(host);
+    let tap = topology.tap(host)?;
+    let stop = stop.clone();
     let options = RegistrarOptions {
         accounts: numbered_accounts(FIRST_ACCOUNT, BANK.phones),
         wrong_password: WrongPassword::Challenge,

@@ -31,8 +31,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::create_dir(&root)?;
     let mut capture = BufWriter::new(File::create(root.join("calls.pcap"))?);
     capture.write_all(&[0xa1b2_3c4d, 0x0004_0002, 0, 0, 65_535, 101].map(u32::to_le_bytes).concat())?;
-    let (mut store, mut ledger, mut now) =
-        (Store::open(root.join("calls")), Ledger::default(), Timestamp::from_seconds(1_800_000_000));
+    let mut store = Store::open(root.join("calls"));
+    let mut ledger = Ledger::default();
+    let mut now = Timestamp::from_seconds(1_800_000_000);
     let folder = Folder { customer: "acme".to_owned(), system: "pbx".to_owned() };
     for number in 0..count {
         for (start, cseq) in STEPS {
@@ -65,7 +66,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     {
         let mut times = Vec::new();
         for _ in 0..9 {
-            let (began, search) = (Instant::now(), Search::new(&store, &folder, CallRetention::USUAL, now));
+            let began = Instant::now();
+            let search = Search::new(&store, &folder, CallRetention::USUAL, now);
             let call = search.calls(&filter, Vec::new()).pop().ok_or("the call was not found")?;
             assert_eq!(search.messages_of_call(&call, 0).0.len(), STEPS.len());
             times.push(began.elapsed());
@@ -78,7 +80,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// A record of the capture, with headers of IPv4 and UDP.
 fn record(hop: Hop, text: &str) -> Vec<u8> {
-    let (length, [from, to]) = (text.len() as u16 + 28, if hop.is_sent { [1, 2] } else { [2, 1] });
+    let length = text.len() as u16 + 28;
+    let [from, to] = if hop.is_sent { [1, 2] } else { [2, 1] };
     let head = [
         (hop.at.nanos() / 1_000_000_000) as u32,
         (hop.at.nanos() % 1_000_000_000) as u32,

@@ -42,7 +42,8 @@ struct Ports<'a>(BTreeMap<u16, Vec<LegIndex>>, &'a [IpAddr]);
 impl Ledger {
     /// Takes a reading of the audio of the system with these addresses.
     pub fn record_audio(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
-        let (ports, reading) = (self.begin_reading(addresses), self.readings.number);
+        let ports = self.begin_reading(addresses);
+        let reading = self.readings.number;
         let time = |micros| now.before(Duration::from_micros(audio.now.saturating_sub(micros)));
         let former = std::mem::take(&mut self.readings.counts);
         // What the system sends shows where its peers really are, so that comes first.
@@ -215,7 +216,8 @@ fn grown(sum: ResourcePressure, before: ResourcePressure, after: ResourcePressur
 pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let (mut bad_peers, [mut systems, mut bad_systems]): (BTreeSet<IpAddr>, [BTreeSet<usize>; 2]) =
         Default::default();
-    let (mut legs, mut troubled) = (0, Vec::new());
+    let mut legs = 0;
+    let mut troubled = Vec::new();
     for (system, ledger) in ledgers.enumerate() {
         let own = ledger.calls.values_mut().flat_map(|call| &mut call.legs);
         for leg in own.filter(|leg| leg.leg_audio.arriving.has_flowed) {

@@ -64,14 +64,16 @@ fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
 
 #[test]
 fn a_call_is_found_in_its_last_form_after_a_restart() {
-    let ((scratch, mut store), call) = (Scratch::new("found"), bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
+    let (scratch, mut store) = Scratch::new("found");
+    let call = bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]);
     let announced = vec![CallRecord { seconds: 10, ..call.clone() }];
     store.add(&folder("acme"), &PendingRecords { announced, ..refused() }, at(10_000)).unwrap();
     let mut store = Store::open(scratch.0.clone());
     store
         .add(&folder("acme"), &PendingRecords { ended: vec![call.clone()], ..PendingRecords::default() }, at(30_000))
         .unwrap();
-    let (search, some) = (search(&store, "acme", DAY), |text: &str| Some(text.to_owned()));
+    let search = search(&store, "acme", DAY);
+    let some = |text: &str| Some(text.to_owned());
     let both = [vec![call.clone()], refused().ended].concat();
     for (filter, found) in [
         (CallFilter { number: some("+49 (0)30 123-4567"), ..all() }, &both[..]),
@@ -107,7 +109,8 @@ fn messages_go_after_7_days_and_summaries_after_30() {
 
 #[test]
 fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
-    let ((scratch, mut store), mut pending_records) = (Scratch::new("full"), refused());
+    let (scratch, mut store) = Scratch::new("full");
+    let mut pending_records = refused();
     store.limit = 64 << 10;
     store.add(&folder("modest"), &pending_records, at(0)).unwrap();
     for millis in 1..500 {
@@ -134,7 +137,8 @@ fn a_write_that_is_larger_than_the_store_keeps_its_newest_part() {
 
 #[test]
 fn a_damaged_block_costs_only_its_calls_and_is_told() {
-    let ((scratch, mut store), mut pending_records) = (Scratch::new("damage"), refused());
+    let (scratch, mut store) = Scratch::new("damage");
+    let mut pending_records = refused();
     store.add(&folder("acme"), &pending_records, at(0)).unwrap();
     pending_records.ended[0].id = index::call_id(at(5), "");
     store.add(&folder("acme"), &pending_records, at(5)).unwrap();
@@ -148,8 +152,9 @@ fn a_damaged_block_costs_only_its_calls_and_is_told() {
 
 #[test]
 fn a_copy_in_small_parts_has_all_calls_and_cuts_those_that_went_on() {
-    let ((_first, mut source), (_second, mut copy), own) =
-        (Scratch::new("source"), Scratch::new("copy"), folder("acme"));
+    let (_first, mut source) = Scratch::new("source");
+    let (_second, mut copy) = Scratch::new("copy");
+    let own = folder("acme");
     let mut wire = Wire::default();
     wire.leg(10, "sendrecv", [CLEAN; 2]).0.remove(2);
     source.add(&own, &PendingRecords { announced: wire.calls(), ..refused() }, at(30_000)).unwrap();
@@ -158,7 +163,8 @@ fn a_copy_in_small_parts_has_all_calls_and_cuts_those_that_went_on() {
         assert!(!parts.is_empty());
         (0..2).for_each(|_| copy.take_parts(&own, &parts).unwrap());
     }
-    let (host, since) = (HostId::new(1), crate::micros(at(40_000)));
+    let host = HostId::new(1);
+    let since = crate::micros(at(40_000));
     let gap = MissingCalls { host, since, until: since + 9, open_since: crate::micros(at(0)) };
     copy.change_gaps(&own, |gaps| gaps.push(gap)).unwrap();
     copy.cut(&own, host, CallRetention::USUAL, at(60_000)).unwrap();

@@ -126,7 +126,8 @@ impl BaselineLearner {
     /// change is an entry of the log.
     pub(super) fn learn(&mut self, now: Timestamp) {
         if self.known.since == Timestamp::ZERO && !self.called.is_empty() {
-            (self.known.since, self.known.at) = (now, now);
+            self.known.since = now;
+            self.known.at = now;
         }
         if self.compared_at == Timestamp::ZERO {
             self.compared_at = now;
@@ -135,7 +136,8 @@ impl BaselineLearner {
             return;
         }
         self.compared_at = now;
-        let (before, is_due) = (of_log(self.known.peak), RENEWAL <= now.since(self.known.at));
+        let before = of_log(self.known.peak);
+        let is_due = RENEWAL <= now.since(self.known.at);
         let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
             !self.is_new(*toll) || APART <= last.since(*first)
         };

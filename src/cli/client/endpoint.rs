@@ -157,7 +157,8 @@ impl Url {
             "http" => (true, 80),
             _ => return None,
         };
-        let (authority, host) = (uri.authority()?.to_string(), uri.host()?);
+        let authority = uri.authority()?.to_string();
+        let host = uri.host()?;
         let port = if authority == host { usual_port } else { uri.port_u16()? };
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).ok()?;
         let is_root = matches!(uri.path().trim_end_matches('/'), "" | "/api/v1") && uri.query().is_none();

@@ -204,10 +204,8 @@ fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
     let invitation =
         Invitation { via, tokens: (0..hosts).map(|_| new_token(arguments)).collect::<Result<_, _>>()? };
     if !output::is_json() {
-        let (hosts, time) = (
-            print::counted(hosts.into(), "new host", "new hosts"),
-            print::counted(*minutes, "minute", "minutes"),
-        );
+        let hosts = print::counted(hosts.into(), "new host", "new hosts");
+        let time = print::counted(*minutes, "minute", "minutes");
         eprintln!("Paste this line on {hosts} within {time}, and keep it secret:");
     }
     print::secret(format_args!("palisade setup{options} --join '{invitation}'"));
@@ -225,7 +223,8 @@ fn shared_options(config: &config::Config) -> String {
 /// The secret is made here and printed once. The cluster gets only a key that verifies it.
 fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToken, Failure> {
     let authority = oldest_authority(host)?;
-    let (mut id, mut secret) = ([0; 16], [0; 32]);
+    let mut id = [0; 16];
+    let mut secret = [0; 32];
     for bytes in [id.as_mut_slice(), secret.as_mut_slice()] {
         getrandom::fill(bytes).map_err(|error| anyhow!("make a random token: {error}"))?;
     }
@@ -397,7 +396,8 @@ pub fn enrol(
     via: SocketAddr, token: &JoinToken,
     folder: &Path,
 ) -> Result<Provisioned, Failure> {
-    let (name, own_addresses) = (host.name.clone(), own_addresses.to_vec());
+    let name = host.name.clone();
+    let own_addresses = own_addresses.to_vec();
     let details = JoinDetails { name, address: host.address, own_addresses, level: LEVEL, is_witness };
     let key = HostKey::generate().map_err(anyhow::Error::from)?;
     let (credentials, answer) = block_on(certified(&details, via, token, &key))?;

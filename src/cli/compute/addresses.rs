@@ -57,7 +57,8 @@ fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
 
 pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     let (Command::Add { server, .. } | Command::Set { server, .. } | Command::Remove { server, .. }) = command;
-    let (NameArguments { name, host }, path) = (server, resource_path("vps", &server.name));
+    let NameArguments { name, host } = server;
+    let path = resource_path("vps", &server.name);
     let before: Server = get(host, &format!("{path}?usage=false"))?;
     match command {
         Command::Add { network, address, mac, .. } => {

@@ -73,7 +73,8 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     if arguments.new_name.is_some() && 1 < arguments.servers.len() {
         return Err(Failure::Usage("--as names one server, as in --servers pbx1 --as reception".to_owned()));
     }
-    let (host, pool) = (&arguments.host, adopt_pool(arguments)?);
+    let host = &arguments.host;
+    let pool = adopt_pool(arguments)?;
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
     let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
     let mut new = chosen(listed, &arguments.servers)?;
@@ -81,7 +82,8 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
     }
-    let (mut left_out, mut started) = (Vec::new(), Vec::new());
+    let mut left_out = Vec::new();
+    let mut started = Vec::new();
     for held in &new {
         let adopted = arguments.form_for(held).and_then(|form| {
             let form = PostHolding { host: Some(pool.host.id.clone()), ..form };
@@ -151,7 +153,8 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
     }
     let form = PostAdoption { path, name: name.clone(), host: on.clone() };
     let pool: PoolAdoption = send(host, "POST", "/storage/adoptions", &form)?;
-    let (name, on) = (plain(&pool.pool), plain(&pool.host.name));
+    let name = plain(&pool.pool);
+    let on = plain(&pool.host.name);
     match &pool.task {
         Some(task) => {
             wait_until_task_ends(host, task).map(|_| println!("adopted the pool {name} on {on}"))?

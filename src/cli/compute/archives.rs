@@ -290,7 +290,8 @@ impl Import {
 }
 
 fn import(arguments: &Import) -> Result<(), Failure> {
-    let (host, name) = (&arguments.host, arguments.name.as_deref().unwrap_or_default());
+    let host = &arguments.host;
+    let name = arguments.name.as_deref().unwrap_or_default();
     let file = arguments.file.as_deref().unwrap_or_default();
     let first = match (&arguments.from_ssh, arguments.update) {
         (Some(old), true) => return update_over_ssh(arguments, name, old),

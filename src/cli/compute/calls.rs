@@ -48,7 +48,8 @@ const QUALITY_TABLE: Table<QualitySeries, 6> = Table {
     row: |series| {
         let side = series.side.as_ref().map(|side| if *side == PeerSide::Phone { "office" } else { "trunk" });
         let measured = series.points.iter().filter_map(|point| Some((point.mos?, &point.at)));
-        let (total, worst) = (series.total(), measured.min_by(|one, other| one.0.total_cmp(&other.0)));
+        let total = series.total();
+        let worst = measured.min_by(|one, other| one.0.total_cmp(&other.0));
         [
             side.map_or("all".to_owned(), |side| format!("{side} {}", plain(&series.address))),
             total.calls.to_string(),

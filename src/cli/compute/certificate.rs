@@ -30,7 +30,8 @@ const TABLE: Table<Certificate, 6> = Table {
     row: |certificate| {
         let [expires, next] =
             [&certificate.expires_at, &certificate.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
-        let (names, owner) = (plain(&certificate.names.join(",")), plain(certificate.server.as_deref().unwrap_or("console")));
+        let names = plain(&certificate.names.join(","));
+        let owner = plain(certificate.server.as_deref().unwrap_or("console"));
         [names, owner, underscores_to_spaces(&certificate.state), expires, next, text_or_empty(certificate.problem.as_ref())]
     },
     empty: "no certificates; `palisade certificate add DNS-NAME --for SERVER` adds one",
@@ -220,8 +221,8 @@ fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Fail
     clear_status_line();
     output::merge(&own);
     let [until, next] = [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
-    let (server, what) =
-        (text_or_empty(own.server.as_ref()), format!("a certificate for {name}, valid until {until}"));
+    let server = text_or_empty(own.server.as_ref());
+    let what = format!("a certificate for {name}, valid until {until}");
     let sentence = match &own.state {
         State::Issued => format!("the console has {what}"),
         State::InUse => format!("{server} shows {what}"),

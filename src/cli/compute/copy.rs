@@ -68,7 +68,8 @@ impl<'a> ServerPath<'a> {
     }
 
     fn url(&self, local: &str) -> String {
-        let (server, is_archive) = (resource_path("vps", self.server), local != STANDARD_STREAM);
+        let server = resource_path("vps", self.server);
+        let is_archive = local != STANDARD_STREAM;
         format!("{server}/files?path={}&archive={is_archive}", escaped(self.path))
     }
 }
@@ -141,17 +142,17 @@ fn unreadable(source: &str, error: &io::Error) -> Failure {
 
 fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Failure> {
     let found = (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose();
-    let (found, mut typed) = (found.map_err(|error| unreadable(source, &error))?, PathBuf::from(source));
-    let (mut url, folder) = (target.url(source), Path::new(target.path));
+    let found = found.map_err(|error| unreadable(source, &error))?;
+    let mut typed = PathBuf::from(source);
+    let mut url = target.url(source);
+    let folder = Path::new(target.path);
     // As with `cp`, `conf/.` means the contents: they arrive as the target itself, in its parent.
     if source.ends_with("/.") {
         let advice = "the contents of a folder cannot be copied to /; copy each of its entries";
         let path = folder.file_name().and(folder.parent()).and_then(Path::to_str);
         let path = path.ok_or_else(|| Failure::Usage(advice.to_owned()))?;
-        (url, typed) = (
-            ServerPath { path: &format!("{}/.", path.trim_end_matches('/')), ..*target }.url(source),
-            folder.to_owned(),
-        );
+        url = ServerPath { path: &format!("{}/.", path.trim_end_matches('/')), ..*target }.url(source);
+        typed = folder.to_owned();
     }
     url.push_str("&list_replaced=true");
     let total = found
@@ -182,7 +183,8 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
     source: &str,
     write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
 ) -> Result<T, Failure> {
-    let (client, (sender, parts)) = (host.client()?, mpsc::channel(2));
+    let client = host.client()?;
+    let (sender, parts) = mpsc::channel(2);
     let (failure, mut read_error) = tokio::sync::oneshot::channel();
     thread::spawn(move || {
         let mut out = BufWriter::with_capacity(PART_BYTES, UploadWriter(sender.clone()));

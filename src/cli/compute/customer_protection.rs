@@ -199,7 +199,8 @@ impl CustomerClient<'_> {
         }
         let CustomerCountries { policy, countries, has_database } =
             get(self.host, &self.path("countries")).inspect(output::merge)?;
-        let (name, countries) = (self.name, plain(&countries.join(", ")));
+        let name = self.name;
+        let countries = plain(&countries.join(", "));
         match policy {
             CountryPolicy::Allow => println!("only {countries} may connect to the systems of {name}"),
             CountryPolicy::Deny => println!("{countries} may not connect to the systems of {name}"),

@@ -53,8 +53,8 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
         "VERIFIED",
     ],
     row: |dataset| {
-        let ([name, host, pool, backups, keeps, checked], repository) =
-            ((TABLE.row)(dataset), dataset.repository.as_ref());
+        let [name, host, pool, backups, keeps, checked] = (TABLE.row)(dataset);
+        let repository = dataset.repository.as_ref();
         let location = repository.map(|dataset_repository| plain(&dataset_repository.location)).unwrap_or_default();
         let state = repository
             .filter(|dataset_repository| dataset_repository.with_state)

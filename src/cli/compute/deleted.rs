@@ -110,7 +110,8 @@ fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -
 }
 
 pub(super) fn undelete_server(target: &ServerWaitArguments, new: Option<&String>) -> Result<(), Failure> {
-    let (NameArguments { name, host }, form) = (&target.server, PostUndelete { name: new.cloned() });
+    let NameArguments { name, host } = &target.server;
+    let form = PostUndelete { name: new.cloned() };
     let path = format!("{}/undelete", resource_path("deleted-vps", name));
     let Some(task) = target.wait.wait_for_task(host, &send(host, "POST", &path, &form)?)? else {
         return Ok(());
@@ -158,7 +159,8 @@ pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Resul
     }
     println!("its users need new passwords and tokens; `palisade user list` shows them");
     back.left_out.first().map_or(Ok(()), |first| {
-        let (all, first) = (plain(&back.left_out.join(", ")), plain(first));
+        let all = plain(&back.left_out.join(", "));
+        let first = plain(first);
         Err(anyhow::anyhow!("not back: {all}; `palisade server undelete {first}` says why").into())
     })
 }

@@ -69,7 +69,8 @@ pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
 /// Returns the host once all its servers have moved; `None` with `--no-wait`.
 fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Option<HostServers>, Failure> {
     let Arguments { id, deadline, wait, host } = arguments;
-    let (path, form) = (resource_path("hosts", id), PostHostDrain { deadline_seconds: *deadline });
+    let path = resource_path("hosts", id);
+    let form = PostHostDrain { deadline_seconds: *deadline };
     let begun: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
     let name = plain(&begun.name);
     if wait.no_wait {
@@ -108,7 +109,9 @@ fn follow(
     let is_done = |server: &&DrainedServer| server.state == MoveState::Done;
     let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|server| server.server.clone()));
     let mut reported = printed.clone();
-    let (mut notes, start, mut moved_at) = (PrintedWaits::default(), Instant::now(), None);
+    let mut notes = PrintedWaits::default();
+    let start = Instant::now();
+    let mut moved_at = None;
     poll(host, path, |now: &HostServers| {
         if now.draining != begun.draining {
             return None;

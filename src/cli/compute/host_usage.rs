@@ -53,7 +53,8 @@ pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
 }
 
 fn print_host(own: &HostUsage) {
-    let (name, booked) = (plain(&own.host.name), format_bytes(own.booked_memory_bytes));
+    let name = plain(&own.host.name);
+    let booked = format_bytes(own.booked_memory_bytes);
     let mut rows = vec![("name", name.clone()), ("id", plain(&own.host.id)), ("state", state(own))];
     rows.extend(health::rows(&own.health));
     rows.extend([
@@ -138,7 +139,8 @@ mod tests {
         let mut own = HostUsage { pools: vec![pool(None)], ..HostUsage::default() };
         assert_eq!((TABLE.row)(&own).join("|"), "|no answer|0|unknown|unknown||unknown|no majority is left");
         own.pools = vec![pool(Some(150)), pool(Some(20))];
-        (own.booked_memory_bytes, own.bookable_memory_bytes) = (1 << 30, Some(4 << 30));
+        own.booked_memory_bytes = 1 << 30;
+        own.bookable_memory_bytes = Some(4 << 30);
         own.if_it_dies =
             HostOutlook { keeps_majority: true, fail_over: 27, no_copy: 1, ..HostOutlook::default() };
         assert_eq!((TABLE.row)(&own)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no replica"]);

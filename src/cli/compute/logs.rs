@@ -14,7 +14,8 @@ const LONGEST_LINE: usize = 16 << 10;
 const ESCAPE: char = '\x1b';
 
 pub(super) fn run(NameArguments { name, host }: &NameArguments, follows: bool) -> Result<(), Failure> {
-    let (client, path) = (host.client()?, format!("{}/logs?follow={follows}", resource_path("vps", name)));
+    let client = host.client()?;
+    let path = format!("{}/logs?follow={follows}", resource_path("vps", name));
     let mut lines = PlainLines { out: output::Lines, line: Vec::new() };
     let answer = block_on(async { Ok::<_, Failure>(client.fetch_file(&path, &mut lines).await) })?;
     lines.end_line().context("print the output")?;
@@ -63,7 +64,8 @@ impl<W: Write> Write for PlainLines<W> {
 
 /// A line without its colours and cursor movements, and with other control characters made visible.
 fn as_text(line: &str) -> String {
-    let (mut text, mut characters) = (String::new(), line.chars().peekable());
+    let mut text = String::new();
+    let mut characters = line.chars().peekable();
     while let Some(character) = characters.next() {
         match character {
             // A control sequence ends with the first character in the range `@` to `~` (ECMA-48,

@@ -33,7 +33,8 @@ const PROCESS_TABLE: Table<HostProcess, 5> = Table {
     headings: ["PID", "CPU", "MEMORY", "SERVER", "PROCESS"],
     row: |process| {
         let server = process.server.as_ref().map(|server| plain(&server.name)).unwrap_or_default();
-        let (cpu, memory) = (format_percent(process.cpu_percent), format_bytes(process.memory_bytes));
+        let cpu = format_percent(process.cpu_percent);
+        let memory = format_bytes(process.memory_bytes);
         [process.id.to_string(), cpu, memory, server, plain(&process.name)]
     },
     empty: "the processes are unknown: they come from the host's engine service",

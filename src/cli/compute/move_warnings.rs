@@ -53,7 +53,8 @@ fn is_on(server: &Server, host: &str) -> bool {
 
 /// Of the servers that share a warning about a network, the first one stands for all.
 fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
-    let (mut said, mut cuts_off) = (BTreeSet::new(), false);
+    let mut said = BTreeSet::new();
+    let mut cuts_off = false;
     let warnings = servers.flat_map(|server| &server.move_warnings);
     for warning in warnings.filter(|move_warning| said.insert((move_warning.code.as_str(), &move_warning.network))) {
         let is_note = warning.code == MoveWarningCode::NatChanges;

@@ -34,7 +34,9 @@ impl ServerListArguments {
             return act_on(name);
         }
         self.require_all()?;
-        let (mut seen, mut failed, mut code) = (BTreeSet::new(), Vec::new(), None);
+        let mut seen = BTreeSet::new();
+        let mut failed = Vec::new();
+        let mut code = None;
         for name in self.names.iter().filter(|name| seen.insert(name.to_lowercase())) {
             let failure = act_on(name).err();
             output::set("name", name);

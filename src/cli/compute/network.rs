@@ -445,7 +445,8 @@ fn print_troubles(network: &ServerNetwork) {
         println!("{}", plain(&format!("host {} lacks {reason} for the network {}", host.name, network.name)));
     }
     network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
-    let (name, cable) = (&network.name, format!("check the cable at its bridge {}", network.bridge));
+    let name = &network.name;
+    let cable = format!("check the cable at its bridge {}", network.bridge);
     for host in &network.without_uplink {
         let path = network.paths.iter().find(|path| path.host == *host);
         let advice = path.and_then(|path| path.detail.as_ref()).unwrap_or(&cable);
@@ -454,7 +455,8 @@ fn print_troubles(network: &ServerNetwork) {
     let is_lost = |host| network.without_uplink.contains(host);
     for path in network.paths.iter().filter(|path| !is_lost(&path.host)) {
         for peer in path.unheard.iter().filter(|peer| !is_lost(peer)) {
-            let (host, peer) = (&path.host.name, &peer.name);
+            let host = &path.host.name;
+            let peer = &peer.name;
             println!("{}", plain(&format!("host {host} does not hear {peer} on the network {name}")));
         }
     }

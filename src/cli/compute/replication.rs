@@ -103,7 +103,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
-    let (from, to, rate) = (plain(&link.from.name), plain(&link.to.name), &link.rate);
+    let from = plain(&link.from.name);
+    let to = plain(&link.to.name);
+    let rate = &link.rate;
     let to = if link.to_site.is_some() { format!("the site {to}") } else { to };
     let low =
         if rate.warning.is_none() { "" } else { ", less than the 25 Mbps that replication should have" };

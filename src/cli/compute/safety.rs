@@ -71,8 +71,8 @@ pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), F
 
 /// What becomes of a server, as the end of a sentence about its host's death.
 fn outcome_text(own: &ServerSurvival) -> String {
-    let (to, reason) =
-        (text_or_empty(own.to.as_ref().map(|to| &to.name)), text_or_empty(own.reason.as_ref()));
+    let to = text_or_empty(own.to.as_ref().map(|to| &to.name));
+    let reason = text_or_empty(own.reason.as_ref());
     let age = format_seconds(own.loss_seconds.unwrap_or_default());
     let is_shared = own.loss_seconds == Some(0);
     match own.fate {

@@ -211,7 +211,8 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
         }
         Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
         Command::Set { job, every, to, dataset, keep, failover, options } => {
-            let (to, dataset) = (to.clone(), dataset.clone());
+            let to = to.clone();
+            let dataset = dataset.clone();
             change(job, failover.add_to(PostSchedule { keep: *keep, to, dataset, ..options.form(*every) }))
         }
         Command::Pause(job) => change(job, PostSchedule { enabled: Some(false), ..PostSchedule::default() }),
@@ -346,7 +347,8 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
 }
 
 fn print_run(run: &Run, tasks: &[Task]) {
-    let (id, state) = (short_id(&run.id), underscores_to_spaces(&run.state));
+    let id = short_id(&run.id);
+    let state = underscores_to_spaces(&run.state);
     println!("run {id}: {state}, {} in {}", format_bytes(run.bytes), format_millis(run.duration_ms));
     let routine =
         run.completed.saturating_sub(tasks.iter().filter(|task| task.state == TaskState::Completed).count());

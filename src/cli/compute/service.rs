@@ -131,7 +131,8 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
             .then(|| ("certificate", plain(&server.certificate_names.join(", ")))),
     );
     rows.extend(server.lost.iter().flat_map(|reachability| &reachability.details).map(|detail| ("lacks", plain(detail))));
-    let (name, failing) = (plain(&server.name), server.service.failing_accounts);
+    let name = plain(&server.name);
+    let failing = server.service.failing_accounts;
     rows.extend((0 < failing).then(|| {
         ("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`"))
     }));
@@ -163,7 +164,8 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     rows.extend(super::calls::toll_rows(server));
     rows.extend((check != "auto").then_some(("check", check)));
     if let Some(endings) = &server.endings {
-        let (count, at) = (counted(endings.count.into(), "time", "times"), format_time(&endings.at));
+        let count = counted(endings.count.into(), "time", "times");
+        let at = format_time(&endings.at);
         rows.push(("ended", format!("{count} by itself, last at {at}: {}", plain(&endings.cause))));
         rows.extend(endings.last_output.iter().map(|line| ("last output", plain(line))));
     }

@@ -153,8 +153,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             submit(&site.host, "PATCH", &site.path(), &form)?;
             let changed: Site = get(&site.host, &site.path())?;
             output::set("site", &changed);
-            let (used, keeps) =
-                (display::format_use(changed.used_bytes, changed.quota_bytes), display::format_keeps(&changed));
+            let used = display::format_use(changed.used_bytes, changed.quota_bytes);
+            let keeps = display::format_keeps(&changed);
             println!("changed the source {}: it uses {used}; it keeps {keeps}", site.name);
         }
         Command::Map { site, network, to, .. } => map(site, network, to.as_deref())?,
@@ -163,7 +163,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Servers(command) => servers::run(command)?,
         Command::Remove { site, with_points } => {
-            let (name, path) = (&site.name, format!("{}?with_points={with_points}", site.path()));
+            let name = &site.name;
+            let path = format!("{}?with_points={with_points}", site.path());
             match send_empty::<SiteRemoval>(&site.host, "DELETE", &path)?.points_kept {
                 0 => println!("removed the site {name}"),
                 kept => println!(
@@ -199,7 +200,8 @@ fn invite(
 }
 
 fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Failure> {
-    let (name, path) = (&site.name, site.path() + &resource_path("networks", network));
+    let name = &site.name;
+    let path = site.path() + &resource_path("networks", network);
     match to {
         Some(to) => {
             submit(&site.host, "PUT", &path, &PutSiteNetwork { to: to.to_owned() })?;

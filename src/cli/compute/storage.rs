@@ -300,7 +300,8 @@ pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
 pub(crate) fn ensure_engine_service_runs(
     Config { data, engines: own, .. }: &Config,
 ) -> Result<HostCapabilities, Failure> {
-    let (client, (unit, folder)) = (Client::at(own.clone()), ENGINE_UNIT_AND_DIRECTORY);
+    let client = Client::at(own.clone());
+    let (unit, folder) = ENGINE_UNIT_AND_DIRECTORY;
     if let Some(capabilities) = query_capabilities(&client) {
         return Ok(capabilities);
     }

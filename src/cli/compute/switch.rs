@@ -242,7 +242,8 @@ pub(super) fn print_test_boot_result(task: &Task) {
     } else {
         "stayed up, but answered no SIP on port 5060"
     };
-    let (name, host) = (tasks::server_name(task), plain(&task.host.name));
+    let name = tasks::server_name(task);
+    let host = plain(&task.host.name);
     println!("in a restore test, {name} started on {host} in isolation and {sip}");
     if task.answers_strangers == Some(false) {
         println!(

@@ -247,7 +247,8 @@ pub(super) fn poll<T: DeserializeOwned>(
     path: &str,
     mut waiting: impl FnMut(&T) -> Option<Status>,
 ) -> Result<T, Failure> {
-    let (mut pause, mut silent) = (POLL_INTERVAL_RANGE.0, 0);
+    let mut pause = POLL_INTERVAL_RANGE.0;
+    let mut silent = 0;
     let mut progress = Progress::new(Unit::Bytes);
     loop {
         match get::<Value>(host, path) {
@@ -308,7 +309,8 @@ fn update_started(task: &Task) {
 
 /// The error of a task that has failed or was cancelled.
 pub(super) fn require_success(task: &Task) -> Result<(), Failure> {
-    let (problem, id) = (problem_text(task.problem.as_ref()), short_id(&task.id));
+    let problem = problem_text(task.problem.as_ref());
+    let id = short_id(&task.id);
     match (&task.state, task.problem.as_ref().map(|problem| &problem.code)) {
         (TaskState::Completed, _) => Ok(()),
         (TaskState::Cancelled, _) => {

@@ -116,7 +116,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         ..PostServerBatch::default()
     };
     let batch: Batch = send(host, "POST", "/vps-batches", &form)?;
-    let (id, servers) = (short_id(&batch.id), counted(batch.total as u64, "server", "servers"));
+    let id = short_id(&batch.id);
+    let servers = counted(batch.total as u64, "server", "servers");
     println!(
         "the cluster updates {servers}, also without this terminal; `palisade server updates {id}` follows it"
     );
@@ -129,7 +130,8 @@ fn switched_on(Arguments { customer, pbx, host, .. }: &Arguments) -> Result<Vec<
         let names: List<ServerName> = get(host, &format!("/vps-names?{which}{filter}"))?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|name| name.id)))
     };
-    let (mut servers, stopped) = (ids("sort=name")?, BTreeSet::from_iter(ids("only=stopped")?));
+    let mut servers = ids("sort=name")?;
+    let stopped = BTreeSet::from_iter(ids("only=stopped")?);
     servers.retain(|id| !stopped.contains(id));
     if servers.is_empty() {
         return Err(Failure::Refused("no such server is switched on; see `palisade server list`".to_owned()));
@@ -169,8 +171,8 @@ fn output_of(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Fai
 
 /// Prints each server as its turn ends. It fails unless all are updated.
 fn follow(host: &Host, id: &str) -> Result<(), Failure> {
-    let (path, mut told) =
-        (format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id)), BTreeSet::new());
+    let path = format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id));
+    let mut told = BTreeSet::new();
     let rows_of = |batch: &Batch| {
         let further = (2..=batch.total.div_ceil(ROWS_PER_PAGE))
             .filter_map(|page| get::<Batch>(host, &format!("{path}&page={page}")).ok());

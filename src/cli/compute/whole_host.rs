@@ -33,7 +33,8 @@ pub(super) fn run(
     wait: Wait,
 ) -> Result<(), Failure> {
     let path = format!("{}/{verb}", resource_path("hosts", of));
-    let (of, is_takeover) = (plain(of), verb == "takeover");
+    let of = plain(of);
+    let is_takeover = verb == "takeover";
     let repeats = if is_takeover || wait.no_wait { 0 } else { FAILBACK_REPEATS };
     let HostTasksStarted { mut tasks, skipped } = start(host, &path, form, repeats)?;
     output::set("tasks", &tasks);
@@ -94,7 +95,8 @@ fn is_not_back_yet(server: &SkippedServer) -> bool {
 #[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
 fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result<HostTasksStarted, Failure> {
     let request = || send::<HostTasksStarted>(host, "POST", path, form);
-    let (mut all, mut notes) = (request()?, PrintedWaits::default());
+    let mut all = request()?;
+    let mut notes = PrintedWaits::default();
     for _ in 0..repeats {
         let Some(early) = all.skipped.iter().find(|server| is_not_back_yet(server)) else { break };
         let cause = plain(early.detail.split("; ").next().unwrap_or_default());
@@ -112,7 +114,8 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
 
 /// Replaces each task with its state at its end.
 fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
-    let (mut notes, mut lost) = (PrintedWaits::default(), None);
+    let mut notes = PrintedWaits::default();
+    let mut lost = None;
     poll(host, TASK_LIST, |page: &List<Task>| {
         for task in all.iter_mut().filter(|task| task.state == TaskState::Running) {
             let listed = page.items.iter().find(|listed| listed.id == task.id).cloned();
@@ -128,7 +131,8 @@ fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
         let open = || all.iter().filter(|task| task.state == TaskState::Running);
         let shown =
             open().min_by_key(|task| tasks::format_long_wait(task).is_none()).filter(|_| lost.is_none())?;
-        let (ended, name) = (all.len() - open().count(), tasks::server_name(shown));
+        let ended = all.len() - open().count();
+        let name = tasks::server_name(shown);
         Some(tasks::Status::of(&format!("{ended} of {} done; {name}", all.len()), shown))
     })?;
     lost.map_or(Ok(()), Err)

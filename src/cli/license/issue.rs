@@ -60,7 +60,8 @@ struct Issued<'a> {
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let Arguments { customer, hosts, expires, not_before, key, authority, out } = arguments;
     if let Some(start) = not_before.filter(|start| expires <= start) {
-        let (start, end) = (moment(start), moment(*expires));
+        let start = moment(start);
+        let end = moment(*expires);
         return Err(Failure::Usage(format!("--not-before ({start}) must be earlier than --expires ({end})")));
     }
     let signer = load_or_create(authority)?;
@@ -87,7 +88,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     {
         eprintln!("warning: the private key is in {}; move it before you publish that folder", out.display());
     }
-    let (end, signer) = (moment(*expires), fingerprint(&terms.authority));
+    let end = moment(*expires);
+    let signer = fingerprint(&terms.authority);
     output::merge(&Issued {
         key: &terms.key,
         customer,

@@ -28,7 +28,8 @@ pub struct Arguments {
 
 pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Failure> {
     let refuse = |reason: String| Failure::Usage(format!("{key}: {reason}"));
-    let (name, whole) = (key.replace('-', "_"), value.join(" "));
+    let name = key.replace('-', "_");
+    let whole = value.join(" ");
     let wrong = |reason: String| refuse(format!("'{}' cannot be used; {reason}", whole.escape_debug()));
     let of_rule = key.strip_prefix("rules.").or_else(|| key.strip_prefix("rule "));
     if of_rule.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {

@@ -106,7 +106,8 @@ impl Bridge {
             !ping_targets.is_empty() || prompter == Prompter::Terminal,
             "no gateway answers ping on '{device}', so nothing would show that the bridge works; add --reach ADDRESS"
         );
-        let (subnets, port) = (network.subnets(link), link.clone());
+        let subnets = network.subnets(link);
+        let port = link.clone();
         Ok(Self {
             name: BRIDGE.to_owned(),
             subnets,
@@ -120,7 +121,8 @@ impl Bridge {
 
     pub(super) fn make(&self, prompter: Prompter, outcome: &mut Outcome) -> Result<(), Failure> {
         let Some(plan) = &self.plan else { return Ok(()) };
-        let (port, seconds) = (&plan.port.ifname, trial::SECONDS);
+        let port = &plan.port.ifname;
+        let seconds = trial::SECONDS;
         eprintln!(
             "Making {BRIDGE}. If that cuts you off, {port} is back as it was within {seconds} seconds."
         );

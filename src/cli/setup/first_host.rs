@@ -119,8 +119,8 @@ impl Steps<'_> {
         if let Some(user) = first_administrator(self.host)? {
             return kept(&self.given.admin, &format!("the administrator {}", user.email), "user");
         }
-        let (question, read) =
-            ("Your e-mail address, to sign in and to get alerts", answers::optional(answers::email));
+        let question = "Your e-mail address, to sign in and to get alerts";
+        let read = answers::optional(answers::email);
         let Some(email) = self.prompter.answer(("--admin", &self.given.admin), question, "none", read)?
         else {
             return Ok(());
@@ -151,8 +151,8 @@ impl Steps<'_> {
         if alerts.has_mail_server && alerts.mail_accepted_at.is_some() {
             return kept(&given.mail_server, "its mail server", "mail");
         }
-        let (question, read) =
-            ("Mail server for alerts (NAME or NAME:PORT)", answers::optional(answers::mail_server));
+        let question = "Mail server for alerts (NAME or NAME:PORT)";
+        let read = answers::optional(answers::mail_server);
         let Some((name, port)) =
             prompter.answer(("--mail-server", &given.mail_server), question, "none", read)?
         else {
@@ -211,8 +211,8 @@ impl Steps<'_> {
         if given.backup.is_none() && !(machine::has("restic") && super::pool::of(host)?.is_some()) {
             return Ok(());
         }
-        let (question, read) =
-            ("Repository for backups (s3:URL/BUCKET or rest:URL)", answers::optional(answers::text));
+        let question = "Repository for backups (s3:URL/BUCKET or rest:URL)";
+        let read = answers::optional(answers::text);
         let Some(location) = prompter.answer(("--backup", &given.backup), question, "none", read)? else {
             return Ok(());
         };

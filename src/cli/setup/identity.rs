@@ -84,8 +84,8 @@ impl Identity {
         // Other hosts get this answer with the first one's line.
         let is_asked = prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
         let about_backups = if is_asked { prompter } else { Prompter::Silent };
-        let (option, question) =
-            (("--outside-allow", &given.outside_allow), "Backup server's IP address, if it is a private one");
+        let option = ("--outside-allow", &given.outside_allow);
+        let question = "Backup server's IP address, if it is a private one";
         let outside_allow = about_backups.answer(option, question, "none", answers::networks)?;
         let host = NewHost {
             name,
@@ -174,7 +174,8 @@ fn accept(
 
 /// Writes the only host of a new cluster into `folder`.
 fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
-    let (all, name) = (folder.with_extension("cluster"), host.name.clone());
+    let all = folder.with_extension("cluster");
+    let name = host.name.clone();
     let cluster = NewCluster { id: ClusterId::new(system::random()?), hosts: vec![host] };
     provision::provision(&cluster, &all)?;
     let moved = fs::rename(all.join(name), folder).and_then(|()| fs::remove_dir_all(&all));

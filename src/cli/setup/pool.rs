@@ -165,7 +165,8 @@ pub(super) fn of(host: &Host) -> Result<Option<Pool>, Failure> {
 
 /// What the cluster's log says of the host on this machine.
 fn storage(host: &Host) -> Result<HostStorage, Failure> {
-    let (name, all) = (host.load()?.name, get_items::<HostStorage>(host, "/storage")?);
+    let name = host.load()?.name;
+    let all = get_items::<HostStorage>(host, "/storage")?;
     Ok(all.into_iter().find(|row| row.host.name == name).unwrap_or_default())
 }
 
@@ -182,7 +183,8 @@ fn format(disks: &[Disk]) -> anyhow::Result<()> {
 }
 
 fn mount(disks: &[Disk]) -> anyhow::Result<()> {
-    let (paths, uuid) = (paths(disks), common_uuid(disks).context("the disks hold no file system")?);
+    let paths = paths(disks);
+    let uuid = common_uuid(disks).context("the disks hold no file system")?;
     if own_uuid().as_ref() != Some(&uuid) {
         machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
     }

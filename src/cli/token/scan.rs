@@ -37,7 +37,8 @@ struct Found<'a> {
 
 pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure> {
     let mut left: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    let (mut found, mut unread) = (0_u64, 0_u64);
+    let mut found = 0_u64;
+    let mut unread = 0_u64;
     while let Some(path) = left.pop() {
         let name = path.to_string_lossy();
         // A closed pipe must not turn a finding into success.
@@ -85,7 +86,8 @@ fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
 /// Reports each token with its line. Zero bytes are left out, so a token is also found in UTF-16,
 /// even where PowerShell has appended that to a file in another encoding.
 fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::Result<()> {
-    let (mut bytes, mut line) = (Vec::new(), 1);
+    let mut bytes = Vec::new();
+    let mut line = 1;
     while 0 < input.by_ref().take(PIECE).read_to_end(&mut bytes)? {
         bytes.retain(|byte| *byte != 0);
         let mut last = 0;

@@ -223,7 +223,8 @@ impl User {
 
     /// Standard output has only the link, for scripts. The user exists even if no mail goes out.
     fn print_link(&self, link: &PasswordLink, mailed: Option<Result<(), Failure>>) -> Result<(), Failure> {
-        let (email, until) = (&self.email, or_never(Some(&link.expires_at)));
+        let email = &self.email;
+        let until = or_never(Some(&link.expires_at));
         output::set("mailed", &matches!(mailed, Some(Ok(()))));
         let news = match mailed {
             Some(Ok(())) => format!("This link is being mailed to {email}"),

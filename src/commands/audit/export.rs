@@ -107,7 +107,8 @@ fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     let pseudonyms = arguments.pseudonymise.then(random).transpose()?.map(Pseudonyms::new);
-    let (format, mut index) = (arguments.format, Index::default());
+    let format = arguments.format;
+    let mut index = Index::default();
     Lines.write_all(api::audit::heading(format).as_bytes())?;
     loop {
         let found = index.find(&log, &query, &survey.hosts)?;

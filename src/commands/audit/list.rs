@@ -38,7 +38,8 @@ pub(crate) struct Arguments {
 pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
     let is_glance = *format == Format::Text && !search.has_beginning();
     let limit = limit.unwrap_or(if is_glance { USUAL_LIMIT } else { u64::MAX });
-    let (mut search, mut shown) = (search.clone(), 0);
+    let mut search = search.clone();
+    let mut shown = 0;
     loop {
         let path = format!("/audit?{}&per={}", search.parameters(), PAGE.min(limit - shown));
         let page: AuditRecordList<Received<AuditRecord>> = requests::get(host, &path)?;
@@ -70,7 +71,8 @@ pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Resu
 }
 
 fn row(record: &AuditRecord) -> String {
-    let (actor, mut what) = (&record.actor, listed(record.targets.iter().map(target)));
+    let actor = &record.actor;
+    let mut what = listed(record.targets.iter().map(target));
     let is_claimed = actor.kind == AuditActorKind::Unauthenticated && actor.email.is_some();
     let mut who = format!("{}{}", if is_claimed { "somebody as " } else { "" }, actor.name);
     who.extend(actor.email.as_ref().filter(|email| actor.name != **email).map(|email| format!(" <{email}>")));
@@ -84,7 +86,8 @@ fn row(record: &AuditRecord) -> String {
     if !changes.is_empty() {
         what = format!("{what} ({changes})");
     }
-    let (seq, at) = (record.seq.to_string(), or_never(Some(&record.at)));
+    let seq = record.seq.to_string();
+    let at = or_never(Some(&record.at));
     plain(&columns([&seq, &at, record.result.as_str(), &record.action, &who, what.trim_start()]))
 }
 

@@ -14,7 +14,9 @@ use super::recording::Recording;
 pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
     let mut file = Recording::open(path).map_err(unreadable)?;
-    let (mut tap, mut found, mut unjudged) = (Tap::default(), CapturedCalls::default(), SkippedPackets::default());
+    let mut tap = Tap::default();
+    let mut found = CapturedCalls::default();
+    let mut unjudged = SkippedPackets::default();
     let mut rows = Vec::new();
     let mut report = |calls: Vec<CallRecord>| match format {
         Format::Json => calls.iter().for_each(output::item),

@@ -16,7 +16,8 @@ const USUAL_ROWS: [&str; 2] = [
 fn the_page_has_the_help_texts() {
     let mut program = program();
     program.build();
-    let (mut generated, mut sections) = (String::new(), String::new());
+    let mut generated = String::new();
+    let mut sections = String::new();
     for (heading, names) in help::GROUPS {
         generated.push_str(&format!("\n### {heading}\n\n| command | what it does |\n|---|---|\n"));
         for name in names {

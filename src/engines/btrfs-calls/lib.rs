@@ -126,7 +126,8 @@ pub fn create(path: &Path) -> io::Result<()> {
 /// Takes a snapshot of an open subvolume. It is on the disk when this returns.
 pub fn snapshot(source: &File, path: &Path, is_read_only: bool) -> io::Result<()> {
     let (folder, name) = split(path)?;
-    let (source, flags) = (i64::from(source.as_raw_fd()), u64::from(is_read_only) << 1);
+    let source = i64::from(source.as_raw_fd());
+    let flags = u64::from(is_read_only) << 1;
     let fields = [(0, &source.to_ne_bytes()[..]), (16, &flags.to_ne_bytes()), (56, name)];
     Argument::<PAGE>::with(&fields).call::<SNAP_CREATE_V2>(&folder).map(drop)
 }
@@ -150,15 +151,18 @@ pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>>
         let types = [ROOT_REF, ROOT_REF, u32::MAX].map(u32::to_ne_bytes);
         let fields = [(0, bounds.as_flattened()), (56, types.as_flattened())];
         let answer = Argument::<PAGE>::with(&fields).call::<TREE_SEARCH>(pool)?;
-        let (count, mut head) = (u32::from_ne_bytes(answer.bytes(64)), KEY);
+        let count = u32::from_ne_bytes(answer.bytes(64));
+        let mut head = KEY;
         if count == 0 {
             break;
         }
         for _ in 0..count {
             // An item is as it lies on the disk: the folder, an index, the length of the name.
-            let (item, length) = (head + HEAD, u32::from_ne_bytes(answer.bytes(head + 28)) as usize);
+            let item = head + HEAD;
+            let length = u32::from_ne_bytes(answer.bytes(head + 28)) as usize;
             let name = answer.0.get(item + 18..item + length).ok_or(ErrorKind::InvalidData)?;
-            let (id, folder) = (answer.number(head + 16), u64::from_le_bytes(answer.bytes(item)));
+            let id = answer.number(head + 16);
+            let folder = u64::from_le_bytes(answer.bytes(item));
             found.push(Child { id, folder, name: OsStr::from_bytes(name).into() });
             head = item + length;
         }

@@ -123,7 +123,8 @@ impl Wire<'_> {
 
     /// A packet as from the gateway to a guest. It is sent to this port, so it reaches neither.
     fn loop_packet(&self, port: u16) -> Option<Vec<u8>> {
-        let (link, mut frame) = (PacketBuilder::ethernet2(self.mac.0, self.mac.0), Vec::new());
+        let link = PacketBuilder::ethernet2(self.mac.0, self.mac.0);
+        let mut frame = Vec::new();
         let packet = match (self.network.gateway, self.network.guest.addr()) {
             (IpAddr::V4(from), IpAddr::V4(to)) => link.ipv4(from.octets(), to.octets(), 1),
             (IpAddr::V6(from), IpAddr::V6(to)) => link.ipv6(from.octets(), to.octets(), 1),
@@ -190,7 +191,8 @@ mod tests {
     const NOTICE_BYTES: usize = 14 + 16 + MAX_ENTRIES * ENTRY_BYTES;
 
     fn network(name: &str) -> ProbedNetwork {
-        let (gateway, guest) = ([192, 0, 2, 1].into(), "192.0.2.9/24".parse().unwrap());
+        let gateway = [192, 0, 2, 1].into();
+        let guest = "192.0.2.9/24".parse().unwrap();
         ProbedNetwork {
             name: name.to_owned(),
             bridge: "br0".to_owned(),
@@ -218,7 +220,8 @@ mod tests {
 
     #[test]
     fn a_notice_counts_only_with_the_clusters_key_and_a_beacon_only_in_its_network() {
-        let (lan, other) = (network("lan"), network("other"));
+        let lan = network("lan");
+        let other = network("other");
         let beacon = Frame::NoticeKind(NoticeKind::Beacon, HostId::new(2), vec![]);
         let heard =
             |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|at| at.0);

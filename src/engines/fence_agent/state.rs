@@ -86,7 +86,8 @@ impl State {
         for (name, path) in &mut findings.paths {
             let port = self.ports.values().find(|port| port.network.name == *name);
             let own = port.map(|port| port.own).unwrap_or_default();
-            (path.has_address, path.is_gateway) = (own.has_address, own.is_gateway);
+            path.has_address = own.has_address;
+            path.is_gateway = own.is_gateway;
         }
         (has_changes, findings)
     }
@@ -220,7 +221,8 @@ impl State {
 
     /// A claim that has come since the last look outweighs what was decided without it.
     fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
-        let (classifier, port) = (self.classifier.as_mut()?, *self.servers.get(&server)?);
+        let classifier = self.classifier.as_mut()?;
+        let port = *self.servers.get(&server)?;
         let known = self.held.iter_mut().find(|rules| rules.server == server)?;
         let is_current = classifier.fenced_port(port)?.gate.claimed_at == known.gate.claimed_at;
         classifier.keep(server, renewed_at.filter(|_| is_current), epoch).ok()?;

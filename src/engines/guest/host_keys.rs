@@ -52,8 +52,8 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
         let key = [field(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
         files.write(DROPBEAR_KEY, &Entry::File(key), 0o600)?;
     }
-    let (old, named) =
-        (files.list("etc/ssh", |name| name.starts_with("ssh_host_")), configured_key_files(files));
+    let old = files.list("etc/ssh", |name| name.starts_with("ssh_host_"));
+    let named = configured_key_files(files);
     if old.is_empty() && named.is_empty() && files.entry(SETTINGS) == Entry::Missing {
         return Ok(());
     }
@@ -91,7 +91,8 @@ fn configured_key_files(files: &ConfigFiles) -> Vec<String> {
 
 impl HostKey {
     fn ed25519() -> io::Result<Self> {
-        let (algorithm, seed) = ("ssh-ed25519", random::<32>()?);
+        let algorithm = "ssh-ed25519";
+        let seed = random::<32>()?;
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(key_generation_error)?;
         let point = pair.public_key().as_ref();
         let public = [algorithm.as_bytes(), point].map(field).concat();
@@ -99,13 +100,14 @@ impl HostKey {
     }
 
     fn ecdsa() -> io::Result<Self> {
-        let (algorithm, curve, source) =
-            ("ecdsa-sha2-nistp256", &ECDSA_P256_SHA256_ASN1_SIGNING, SystemRandom::new());
+        let algorithm = "ecdsa-sha2-nistp256";
+        let curve = &ECDSA_P256_SHA256_ASN1_SIGNING;
+        let source = SystemRandom::new();
         let document = EcdsaKeyPair::generate_pkcs8(curve, &source).map_err(key_generation_error)?;
         let pair =
             EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source).map_err(key_generation_error)?;
-        let (number, point) =
-            (document.as_ref().get(P256_SECRET_BYTES).unwrap_or_default(), pair.public_key().as_ref());
+        let number = document.as_ref().get(P256_SECRET_BYTES).unwrap_or_default();
+        let point = pair.public_key().as_ref();
         // This check fails if a later version of `ring` stores the private key at another offset.
         EcdsaKeyPair::from_private_key_and_public_key(curve, number, point, &source)
             .map_err(key_generation_error)?;
@@ -124,7 +126,9 @@ impl HostKey {
 
     /// The key in OpenSSH's own format, without a passphrase and without a comment.
     fn private_file(&self) -> io::Result<String> {
-        let (check, empty, none) = (random::<4>()?, field(b""), field(b"none"));
+        let check = random::<4>()?;
+        let empty = field(b"");
+        let none = field(b"none");
         let mut private = [&check[..], &check, &self.public, &self.secret, &empty].concat();
         private.extend((1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()));
         // After the format's name come the cipher, the key derivation with its options, and the

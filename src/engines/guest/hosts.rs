@@ -98,7 +98,8 @@ fn missing_lines(text: &str, name: &str, address: IpAddr) -> Vec<String> {
         let has_name = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(wanted));
         text.lines().filter_map(parse).filter(|(_, names)| has_name(names)).map(|(at, _)| at).collect()
     };
-    let (local, mut lines) = (addresses_of(LOCALHOST), Vec::new());
+    let local = addresses_of(LOCALHOST);
+    let mut lines = Vec::new();
     for loopback in [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()] {
         if local.iter().all(|other| other.is_ipv4() != loopback.is_ipv4()) {
             lines.push(format!("{loopback} {LOCALHOST} {LINE_MARKER}"));

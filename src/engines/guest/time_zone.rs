@@ -42,7 +42,8 @@ pub fn of_host() -> Option<String> {
 
 pub(super) fn update(managed: &mut ManagedFiles, zone: &str) -> Result<(), Problem> {
     let path = format!("{ZONES}/{zone}");
-    let (link, has_magic) = (Entry::Link(path.clone().into()), |rules: &Vec<u8>| rules.starts_with(MAGIC));
+    let link = Entry::Link(path.clone().into());
+    let has_magic = |rules: &Vec<u8>| rules.starts_with(MAGIC);
     // A link is better than a copy: it follows the guest's updates, and systemd reads the zone's
     // name from it.
     let wanted = match managed.files.read(&path).filter(has_magic) {

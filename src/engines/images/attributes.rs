@@ -221,7 +221,9 @@ fn acl_of(mut rules: Vec<(u16, u32, u16)>) -> Vec<u8> {
 /// The tag, id and permissions of one rule. bsdtar adds the id of a name as a fourth field.
 fn parse_rule(line: &str, names: &AclNames) -> Option<(u16, u32, u16)> {
     let mut fields = line.split(':');
-    let (kind, name, letters) = (fields.next()?, fields.next()?, fields.next()?);
+    let kind = fields.next()?;
+    let name = fields.next()?;
+    let letters = fields.next()?;
     let number = fields.next().unwrap_or(name).parse().ok();
     let (tag, id) = match (kind, name) {
         ("user", "") => (TAG_OWNER, u32::MAX),

@@ -67,7 +67,8 @@ pub(super) fn pack_root(
     archive: &mut Writer<impl Write>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let (path, place) = (Path::new(""), &records::path_of(top).join("."));
+    let path = Path::new("");
+    let place = &records::path_of(top).join(".");
     let metadata = &fs::metadata(place).map_err(|error| unreadable(path, error))?;
     // The guest may have given its root folder to any of its users.
     let mut visit = packer(archive, name, if metadata.uid() < IDS { 0 } else { FIRST_ID });
@@ -81,10 +82,12 @@ fn packer(
     prefix: &Path,
     first_id: u32,
 ) -> impl FnMut(&Found<'_>) -> io::Result<()> {
-    let (mut first_names, mut linked_bytes) = (BTreeMap::<_, PathBuf>::new(), 0);
+    let mut first_names = BTreeMap::<_, PathBuf>::new();
+    let mut linked_bytes = 0;
     move |&Found { path, place, metadata }| {
         let path = prefix.join(path);
-        let (file_type, inode) = (metadata.file_type(), (metadata.dev(), metadata.ino()));
+        let file_type = metadata.file_type();
+        let inode = (metadata.dev(), metadata.ino());
         let mut contents = None;
         let kind = if let Some(first_name) = first_names.get(&inode) {
             Kind::HardLink(first_name.clone())
@@ -134,7 +137,8 @@ pub(super) fn modified(metadata: &Metadata) -> Duration {
 
 /// The bytes of all plain files below `top`. A file with several names counts once.
 pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Problem> {
-    let (mut bytes, mut counted) = (0_u64, BTreeSet::new());
+    let mut bytes = 0_u64;
+    let mut counted = BTreeSet::new();
     walk(top, Path::new(""), context, &mut |&Found { metadata, .. }| {
         if metadata.is_file() && !counted.contains(&metadata.ino()) {
             bytes = bytes.saturating_add(metadata.len());
@@ -191,7 +195,8 @@ fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) 
     for entry in fs::read_dir(&own).map_err(|error| unreadable(path, error))? {
         context.check()?;
         let name = entry.map_err(|error| unreadable(path, error))?.file_name();
-        let (path, place) = (path.join(&name), own.join(&name));
+        let path = path.join(&name);
+        let place = own.join(&name);
         let mut visit_and_open = || {
             let metadata = fs::symlink_metadata(&place)?;
             visit(&Found { path: &path, place: &place, metadata: &metadata })?;
@@ -208,7 +213,9 @@ fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) 
 
 /// The ranges of a file that hold data. Holes beyond the limit of extents count as data.
 pub(super) fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent>> {
-    let (size, mut extents, mut end) = (metadata.len(), Vec::new(), 0);
+    let size = metadata.len();
+    let mut extents = Vec::new();
+    let mut end = 0;
     let has_holes = metadata.blocks() * 512 < size;
     if has_holes && size > HOLE_BYTES as u64 && rustix::fs::fstatfs(file)?.f_type as u32 == FUSE_MAGIC {
         return extents_by_reading(file, size);
@@ -228,9 +235,12 @@ pub(super) fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent
 
 /// Takes blocks of zeros for holes, since zfs-fuse does not say where a file's holes are.
 fn extents_by_reading(file: &File, size: u64) -> io::Result<Vec<Extent>> {
-    let (mut extents, mut block, zeros) = (Vec::<Extent>::new(), Vec::new(), vec![0; HOLE_BYTES]);
+    let mut extents = Vec::<Extent>::new();
+    let mut block = Vec::new();
+    let zeros = vec![0; HOLE_BYTES];
     for offset in (0..size).step_by(HOLE_BYTES) {
-        let (length, is_full) = ((size - offset).min(HOLE_BYTES as u64), extents.len() + 1 >= MAX_EXTENTS);
+        let length = (size - offset).min(HOLE_BYTES as u64);
+        let is_full = extents.len() + 1 >= MAX_EXTENTS;
         block.resize(length as usize, 0);
         file.read_exact_at(&mut block, offset)?;
         match extents.last_mut() {

@@ -130,7 +130,8 @@ fn unpack_archive(
         }
     };
     refuse_tag(source)?;
-    let (unpacked, rootfs) = (scratch.join(inner), draft.join(ROOTFS));
+    let unpacked = scratch.join(inner);
+    let rootfs = draft.join(ROOTFS);
     let root = Root::open(&unpacked)?;
     let adapted = unpacker.finish(&root)?;
     let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));

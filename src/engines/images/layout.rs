@@ -71,8 +71,10 @@ impl Layout<'_> {
         }
         let files = layers.iter().map(|layer| (self.open)(&layer.path)).collect::<Result<Vec<_>, _>>()?;
         let sizes = files.iter().filter_map(|file| file.metadata().ok()).map(|found| found.len());
-        let (mut done, total) = (0, sizes.fold(0, u64::saturating_add));
-        let (mut space_guard, context) = (SpaceGuard::around(root)?, self.context);
+        let mut done = 0;
+        let total = sizes.fold(0, u64::saturating_add);
+        let mut space_guard = SpaceGuard::around(root)?;
+        let context = self.context;
         for (layer, file) in layers.iter().zip(files) {
             let watch = |length| {
                 done += length;
@@ -91,7 +93,8 @@ impl Layout<'_> {
         root: &Root,
         space_guard: &mut SpaceGuard,
     ) -> Result<(), Problem> {
-        let (reader, context) = (self.source.reader, self.context);
+        let reader = self.source.reader;
+        let context = self.context;
         let mut unpack = |archive: &mut dyn Read| {
             Unpacker::run(archive, Role::Layer, root, space_guard, context)?.finish(root).map(drop)
         };

@@ -62,7 +62,8 @@ impl<R: Read + Send> Incoming<R> {
 
     fn unpack(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
         close_volume(volume)?;
-        let (stage, mut input) = (volume.join(STAGE), BufReader::with_capacity(MAX_BODY, self.input));
+        let stage = volume.join(STAGE);
+        let mut input = BufReader::with_capacity(MAX_BODY, self.input);
         records::remove(&stage).failed_to("remove an earlier pass")?;
         let removed = self.has_changes.then(|| read_removed(&mut input)).transpose();
         let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
@@ -132,7 +133,8 @@ impl Drop for Staged {
 
 /// Reads paths that each end with a zero byte, up to an empty one.
 fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
-    let (mut paths, mut left) = (Vec::new(), Listing::MAX_BYTES);
+    let mut paths = Vec::new();
+    let mut left = Listing::MAX_BYTES;
     loop {
         let mut path = Vec::new();
         let length = input.take(left).read_until(0, &mut path)?;
@@ -206,12 +208,13 @@ fn access_of(state: &Metadata) -> Access {
 /// Writes the [`Listing`] of a container's files.
 pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
     const ACTION: &str = "list the server's files";
-    let (top, mut out) =
-        (folder::open(&volume.join(ROOTFS)).failed_to(ACTION)?, BufWriter::with_capacity(MAX_BODY, out));
+    let top = folder::open(&volume.join(ROOTFS)).failed_to(ACTION)?;
+    let mut out = BufWriter::with_capacity(MAX_BODY, out);
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     out.write_all(&Listing::first_record(now)).failed_to(ACTION)?;
     folder::visit_all(&top, context, |path, state| {
-        let (kind, Access { uid, gid, mode }) = (state.file_type(), access_of(state));
+        let kind = state.file_type();
+        let Access { uid, gid, mode } = access_of(state);
         let kinds =
             [(kind.is_file(), 'f'), (kind.is_dir(), 'd'), (kind.is_symlink(), 'l'), (kind.is_fifo(), 'p')];
         let Some((_, kind)) = kinds.into_iter().find(|(is_so, _)| *is_so) else { return Ok(()) };

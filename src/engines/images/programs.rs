@@ -50,7 +50,9 @@ fn loaded_length(file: &File) -> Option<u64> {
     if !number(0, 8)?.to_le_bytes().starts_with(ELF64) {
         return None;
     }
-    let (table, entry_bytes, entries) = (number(0x20, 8)?, number(0x36, 2)?, number(0x38, 2)?);
+    let table = number(0x20, 8)?;
+    let entry_bytes = number(0x36, 2)?;
+    let entries = number(0x38, 2)?;
     (0..entries)
         .map(|entry| table + entry * entry_bytes)
         .try_fold(0, |end: u64, entry| Some(end.max(number(entry + 0x08, 8)? + number(entry + 0x20, 8)?)))

@@ -66,7 +66,9 @@ pub(super) fn download(
     set_environment(command.arg(skopeo.get_program()).args(skopeo.get_args()), user, context);
     command.env("XDG_DATA_HOME", MOUNT_POINT);
     let downloads = folder::open(folder).failed_to("prepare the download")?;
-    let (download, mut interruption, mut counted_bytes) = (CallContext::default(), Ok(()), 0);
+    let download = CallContext::default();
+    let mut interruption = Ok(());
+    let mut counted_bytes = 0;
     let result = program::run_watched(&mut command, &download, || {
         // Measuring fails if skopeo renames a file meanwhile. That is ignored, since it is
         // repeated.

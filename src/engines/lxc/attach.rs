@@ -119,7 +119,8 @@ impl RunningContainer {
         let pidfd = pidfd_open(Pid::from_child(&lxc_attach), PidfdFlags::empty()).inspect_err(|_| {
             let _ended = lxc_attach.kill().and_then(|()| lxc_attach.wait());
         });
-        let (pidfd, program) = (pidfd.failed_to("watch lxc-attach")?, invocation.words.first().cloned());
+        let pidfd = pidfd.failed_to("watch lxc-attach")?;
+        let program = invocation.words.first().cloned();
         Ok(Attached {
             lxc_attach,
             pidfd,
@@ -153,8 +154,8 @@ fn shell_without_inherited_state() -> Command {
 /// The descriptors above 2 that stay open when the service starts a program.
 fn inherited_descriptors() -> Vec<u32> {
     let inherited = |entry: fs::DirEntry| {
-        let (number, info) =
-            (entry.file_name().to_str()?.parse().ok()?, fs::read_to_string(entry.path()).ok()?);
+        let number = entry.file_name().to_str()?.parse().ok()?;
+        let info = fs::read_to_string(entry.path()).ok()?;
         let flags =
             info.lines().find_map(|line| u32::from_str_radix(line.strip_prefix("flags:")?.trim(), 8).ok())?;
         (number > 2 && flags & OFlags::CLOEXEC.bits() == 0).then_some(number)

@@ -42,7 +42,8 @@ impl AudioDetector {
 fn datagrams(snmp: &str, snmp6: &str) -> u64 {
     let of_ipv4 = |protocol: &'static str| {
         let mut lines = snmp.lines().filter_map(move |line| line.strip_prefix(protocol));
-        let (names, counts) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
+        let names = lines.next().unwrap_or_default();
+        let counts = lines.next().unwrap_or_default();
         names.split_whitespace().zip(counts.split_whitespace())
     };
     let of_ipv6 = snmp6.lines().filter_map(|line| line.split_once(char::is_whitespace));
@@ -57,7 +58,8 @@ mod tests {
 
     #[test]
     fn only_an_unbroken_silence_spares_the_wait() {
-        let (listener, count) = (AudioDetector::default(), Cell::new(7));
+        let listener = AudioDetector::default();
+        let count = Cell::new(7);
         // Whether it hears, and whether it has waited, if so many datagrams pass during a wait.
         let listen = |passing: u64| {
             let mut has_waited = false;

@@ -87,7 +87,8 @@ impl<'a> Cgroups<'a> {
 
     fn freezer(&self) -> Option<Freezer> {
         if let Some(folder) = self.folder("") {
-            let (switch, frozen_state) = (folder.join("cgroup.freeze"), (folder.join("cgroup.events"), "frozen 1"));
+            let switch = folder.join("cgroup.freeze");
+            let frozen_state = (folder.join("cgroup.events"), "frozen 1");
             return Some(Freezer { switch, frozen: "1", thawed: "0", frozen_state });
         }
         let switch = self.folder("freezer")?.join("freezer.state");
@@ -208,7 +209,8 @@ impl<'a> Cgroups<'a> {
 
 /// The processes of a cgroup and of those below it.
 fn member_pids(top: &Path) -> Vec<u32> {
-    let (mut found, mut waiting) = (Vec::new(), vec![top.to_owned()]);
+    let mut found = Vec::new();
+    let mut waiting = vec![top.to_owned()];
     for _ in 0..MAX_CGROUPS {
         let Some(folder) = waiting.pop() else { break };
         let listed = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();

@@ -63,8 +63,9 @@ fn arguments_with_perl(launch: &Launch) -> Vec<String> {
     // configuration, so that later commands in the container get them.
     let names = late.iter().filter_map(|variable| variable.split('=').next());
     let mut arguments: Vec<String> = names.map(|name| format!("--define=lxc.environment={name}=")).collect();
-    let (folder, loader, perl) =
-        (format!("/{FOLDER}"), format!("/{FOLDER}/loader"), format!("/{FOLDER}/perl"));
+    let folder = format!("/{FOLDER}");
+    let loader = format!("/{FOLDER}/loader");
+    let perl = format!("/{FOLDER}/perl");
     arguments.extend(["--", &loader, "--library-path", &folder, &perl].map(str::to_owned));
     arguments.extend(["-f", "-e", include_str!("groups.pl"), "--"].map(str::to_owned));
     let groups: Vec<String> = launch.groups.iter().map(u32::to_string).collect();

@@ -111,7 +111,8 @@ impl CommandProcesses {
         let mut all: Vec<(u32, Stat)> = all_pids().filter_map(|id| Some((id, Stat::of(id)?))).collect();
         // In this order a parent comes before its children.
         all.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
-        let (known, mut ids) = (std::mem::take(&mut self.ids_and_start_times), BTreeSet::new());
+        let known = std::mem::take(&mut self.ids_and_start_times);
+        let mut ids = BTreeSet::new();
         for (id, stat) in all {
             let key = (id, stat.started_ticks);
             if known.contains(&key) || ids.contains(&stat.parent) || self.sessions.contains(&stat.session) {

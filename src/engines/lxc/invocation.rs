@@ -86,7 +86,8 @@ impl Invocation {
             .find(|path| files.is_program(path) && !is_busybox(path));
         let prefix = if let Some(setpriv) = setpriv {
             let groups: Vec<String> = [account.gid].iter().chain(&groups).map(u32::to_string).collect();
-            let (uid, gid) = (account.uid.to_string(), account.gid.to_string());
+            let uid = account.uid.to_string();
+            let gid = account.gid.to_string();
             owned(&[setpriv, "--reuid", &uid, "--regid", &gid, "--groups", &groups.join(","), "--"])
         } else if files.is_program("/bin/busybox") && files.is_program(FALLBACK_SHELL) {
             owned(&[
@@ -109,7 +110,8 @@ impl Invocation {
             ));
             return;
         };
-        (self.uid, self.gid) = (0, 0);
+        self.uid = 0;
+        self.gid = 0;
         self.words.splice(..0, prefix);
     }
 }

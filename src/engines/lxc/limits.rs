@@ -107,7 +107,8 @@ pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
     let Some(limits) = Limits::read(server_dir) else { return Ok(()) };
     let container = Container::find(server_dir);
     let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else { return Ok(()) };
-    let (pids, memory) = (Cgroup::of(&cgroups, "pids")?, Cgroup::of(&cgroups, "memory")?);
+    let pids = Cgroup::of(&cgroups, "pids")?;
+    let memory = Cgroup::of(&cgroups, "memory")?;
     let processes = pids.write(&(PROCESS_FILE, limits.processes.to_string()));
     let protected = limits.memory_bytes / PROTECTED_MEMORY_DIVISOR;
     set_if_present(&memory.folder.join("memory.low"), &protected.to_string());
@@ -148,7 +149,8 @@ impl Cgroup {
 
     /// The bytes of memory that are not page cache, and the bytes of swap.
     fn memory_and_swap_use(&self) -> (u64, u64) {
-        let (table, prefix) = (self.read("memory.stat"), if self.is_v1 { "total_" } else { "" });
+        let table = self.read("memory.stat");
+        let prefix = if self.is_v1 { "total_" } else { "" };
         let number_of = |name: &str| -> u64 {
             let value = |line: &str| line.strip_prefix(prefix)?.strip_prefix(name)?.trim().parse().ok();
             table.lines().find_map(value).unwrap_or(0)
@@ -165,7 +167,8 @@ impl Cgroup {
     /// less than a quarter more than it uses, since the kernel would soon kill its processes.
     fn limit_memory(&self, server_dir: &ServerDir, limits: &Limits) -> Result<(), Problem> {
         let is_tight = |limit: u64, used: u64| limit < used.saturating_add(used / 4);
-        let ((used, swapped), present) = (self.memory_and_swap_use(), self.memory_limit());
+        let (used, swapped) = self.memory_and_swap_use();
+        let present = self.memory_limit();
         // What exceeds the new limit for swap would have to fit into the memory.
         let returning = swapped.saturating_sub(limits.swap_bytes);
         if (limits.memory_bytes < present || returning > 0) && is_tight(limits.memory_bytes, used + returning)

@@ -68,8 +68,8 @@ impl Container {
     /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
     pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
         let ended = || failed("the container has ended");
-        let (init, wanted) =
-            (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition, &self.nic_names()));
+        let init = self.init().ok_or_else(ended)?;
+        let wanted = LiveSettings::from_definition(definition, &self.nic_names());
         let note = |given: &LiveSettings, is_done| {
             let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
             records::replace_without_sync(&self.server_dir.folder.join(FILE), &changed)
@@ -130,7 +130,8 @@ impl Container {
     ) -> Result<Vec<LxcNic>, Problem> {
         let links = || netlink::links().failed_to("list the host's interfaces");
         let before = links()?;
-        let (found, files) = (self.ports(&before)?, PortFiles(&self.server_dir.folder));
+        let found = self.ports(&before)?;
+        let files = PortFiles(&self.server_dir.folder);
         // The guest can move a card into another namespace. Its port would lose its filter to the
         // card's new port.
         let mut moved = files.ports(&before);
@@ -142,8 +143,9 @@ impl Container {
         }
         let names = self.nic_names();
         let is_matched = found.len() == given.len();
-        let (mut wanted, mut given, mut kept) =
-            (definition.nics().peekable(), given.into_iter(), Vec::new());
+        let mut wanted = definition.nics().peekable();
+        let mut given = given.into_iter();
+        let mut kept = Vec::new();
         for port in found {
             match given.next().filter(|nic| {
                 is_matched && wanted.next_if(|next| names.name_of(next.number) == nic.name).is_some()

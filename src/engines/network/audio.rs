@@ -76,13 +76,15 @@ impl AudioCounters {
     /// Gives each server the streams of its ports, forgets idle streams, and renews the budgets.
     /// `ports` has the position of each port's server.
     pub(crate) fn read(&mut self, ports: &BTreeMap<u32, usize>, servers: &mut [ServerAudio]) {
-        let (now, mut held) = (self.now(), BTreeMap::<u32, u32>::new());
+        let now = self.now();
+        let mut held = BTreeMap::<u32, u32>::new();
         for (map, is_budgeted) in self.maps.iter_mut().zip([true, false]) {
             let mut idle = Vec::new();
             // The walk begins again whenever a flood evicts the entry at which it stands.
             let steps = if is_budgeted { MAX_ENTRIES } else { MAX_OF_A_PORT };
             for (key, value) in BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok)) {
-                let (port, last) = (word(&key, 0), long(&value, 8));
+                let port = word(&key, 0);
+                let last = long(&value, 8);
                 match ports.get(&port).and_then(|position| servers.get_mut(*position)) {
                     // The kernel is just counting its first packet.
                     Some(_) if last == 0 => {}

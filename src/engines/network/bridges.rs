@@ -143,7 +143,8 @@ enum BridgeAction<'a> {
 
 impl<'a> HostNetwork<'a> {
     fn read(bridge: &'a str, range: IpNet, gateway: IpAddr) -> io::Result<Self> {
-        let (links, addresses) = (netlink::links()?, netlink::addresses()?);
+        let links = netlink::links()?;
+        let addresses = netlink::addresses()?;
         Ok(Self { bridge, range: range.trunc(), gateway, is_routed: false, links, addresses })
     }
 
@@ -242,7 +243,8 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn required_action(&self, nic: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
-        let (bridge, range) = (quoted(self.bridge), self.range);
+        let bridge = quoted(self.bridge);
+        let range = self.range;
         let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
         let way = || self.describe_route_to_range().failed_to("read the host's routes");
         // A VLAN leads to a real network, so its bridge is always the administrator's.

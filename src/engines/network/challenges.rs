@@ -63,8 +63,8 @@ impl Responder {
             ));
         }
         nftables::run(&(removal(table) + &script(table, &addresses, &answers)))?;
-        let (captures, answers) =
-            (captures.into_iter().flatten().collect(), Answers::new(addresses, answers));
+        let captures = captures.into_iter().flatten().collect();
+        let answers = Answers::new(addresses, answers);
         Ok(Self { captures, answers, began: Instant::now() })
     }
 
@@ -111,15 +111,16 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
     for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|answer| !answer.is_empty()) {
         let start = data_encoding::HEXLOWER.encode(&Vec::from_iter(token.bytes().take(COMPARED_BYTES)));
         requests.extend(HEADER_WORDS.map(|words| {
-            let (offset, bits) = (32 * words + 8 * PATH.len(), 4 * start.len());
+            let offset = 32 * words + 8 * PATH.len();
+            let bits = 4 * start.len();
             format!("tcp doff {words} @th,{offset},{bits} 0x{start} drop\n")
         }));
     }
     let sets = [4, 6].map(|version| {
         let own = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|network| network.addr().is_ipv4() == (version == 4));
         let own = Vec::from_iter(own.map(|network| network.to_string())).join(", ");
-        let (elements, seconds) =
-            (if own.is_empty() { own } else { format!("elements = {{ {own} }};") }, Responder::LONGEST.as_secs());
+        let elements = if own.is_empty() { own } else { format!("elements = {{ {own} }};") };
+        let seconds = Responder::LONGEST.as_secs();
         format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")
     });
     let table_of = |(family, of_requests, of_refusals)| {

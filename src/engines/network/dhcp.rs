@@ -61,7 +61,8 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
 /// Serves exactly the machines that `running` returns. dnsmasq outlives the service, as they do.
 pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let (_guard, home) = (held(&ONE_AT_A_TIME), directory.join(FOLDER));
+    let _guard = held(&ONE_AT_A_TIME);
+    let home = directory.join(FOLDER);
     let present = fs::read_dir(&home).into_iter().flatten().flatten();
     let mut wanted = BTreeMap::from_iter(
         present.filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),
@@ -79,13 +80,15 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
 
 /// The lines for one card. An option without a value keeps dnsmasq from naming itself there.
 fn settings_of(definition: &RunConfig, own: &NicConfig) -> String {
-    let (mac, tag) = (own.mac, own.mac.to_string().replace(':', ""));
+    let mac = own.mac;
+    let tag = own.mac.to_string().replace(':', "");
     let is_default = definition.default_routes().any(|route| route == own);
     let router = if is_default { format!(",{}", own.gateway) } else { String::new() };
     let servers =
         name_servers::of_guest(&definition.name_servers).into_iter().filter(|server| server.is_ipv4());
     let servers: String = servers.map(|server| format!(",{server}")).collect();
-    let (address, name) = (own.address, &definition.name);
+    let address = own.address;
+    let name = &definition.name;
     format!(
         "dhcp-range={},static,{}\ndhcp-host={mac},id:*,set:{tag},{},infinite\ndhcp-option=tag:{tag},12,\"{name}\"\n\
          dhcp-option=tag:{tag},option:router{router}\ndhcp-option=tag:{tag},option:dns-server{servers}\n",
@@ -109,7 +112,8 @@ fn link_settings(bridge: &str, own: &NicConfig) -> String {
 
 /// Starts, replaces or ends the dnsmasq of one bridge.
 fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
-    let (file, text) = (folder.join(SETTINGS), format!("{COMMON_SETTINGS}interface={bridge}\n{hosts}"));
+    let file = folder.join(SETTINGS);
+    let text = format!("{COMMON_SETTINGS}interface={bridge}\n{hosts}");
     if let Some(server) =
         Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), |user| OWNERS.contains(&user))
     {

@@ -71,7 +71,8 @@ impl Nat {
         check(definition)?;
         let mut applied = held(&self.applied);
         let before = self.recorded();
-        let (mut networks, mut has_nat) = (before.clone(), false);
+        let mut networks = before.clone();
+        let mut has_nat = false;
         // Skip isolated cards, as in a test boot: they do not carry their network's NAT setting.
         for config in definition.addresses().filter(|config| config.bridge.is_some()) {
             let range = config.address.trunc();
@@ -130,7 +131,8 @@ impl Nat {
         for network in networks {
             ranges.extend(network.is_on_own_bridge()?.then_some(network.range));
         }
-        let (script, path) = (script(&self.table, &ranges), self.directory.join(SCRIPT_FILE));
+        let script = script(&self.table, &ranges);
+        let path = self.directory.join(SCRIPT_FILE);
         let run = |command: &mut _| program::run(command, &CallContext::default());
         let list = || run(program::command("nft").args(["list", "table"]).args(self.table.split(' ')));
         let is_current = |last: &Applied| last.script == script && list().unwrap_or_default() == last.listing;

@@ -136,7 +136,8 @@ impl Kernel {
             return Ok(());
         }
         nftables::run(&script)?;
-        (self.script, self.listing) = (script, list());
+        self.script = script;
+        self.listing = list();
         if let Err(error) = flows::end_outdated(routing) {
             tracing::warn!(%error, "connections from before a forward keep their address and port");
         }

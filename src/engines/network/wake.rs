@@ -113,8 +113,8 @@ fn send(packets: &[Packet]) -> Result<(), Problem> {
 pub(crate) fn bare_ack(
     DeadConnection { own, peer, sequence, acknowledged }: &DeadConnection,
 ) -> Option<Packet> {
-    let (segment, mut packet) =
-        (header(own.ip(), peer.ip())?.tcp(own.port(), peer.port(), *sequence, WINDOW), Vec::new());
+    let segment = header(own.ip(), peer.ip())?.tcp(own.port(), peer.port(), *sequence, WINDOW);
+    let mut packet = Vec::new();
     segment.ack(*acknowledged).write(&mut packet, &[]).ok()?;
     Some((packet, peer.ip()))
 }

@@ -205,7 +205,8 @@ pub(super) fn while_frozen(
     if is_listening(machine) != Ok(true) || machine.state().pause.is_some() {
         return work();
     }
-    let (marker, server) = (machine.server_dir.folder.join(FROZEN_MARKER), machine.server_dir.server);
+    let marker = machine.server_dir.folder.join(FROZEN_MARKER);
+    let server = machine.server_dir.server;
     let freeze = || {
         let mut line = Line::open(machine, FREEZE_TIMEOUT)?;
         fs::write(&marker, "")?;

@@ -28,7 +28,8 @@ const CHAIN_LOADERS: [&[u8]; 2] = [b"\xfa\xb8\x00\x10\x8e\xd0\xbc\x00\xb0", b"In
 /// Refuses a disk that boots only with UEFI. The caller has checked that the disk refers to no
 /// other file.
 pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> {
-    let (what, file) = ("read the disk's partitions", "start");
+    let what = "read the disk's partitions";
+    let file = "start";
     let mut read = program::command("qemu-img");
     read.current_dir(draft).args(["dd", "-f", "qcow2", "-O", "raw", "count=1"]);
     program::run(

@@ -39,7 +39,8 @@ struct Record {
 pub(super) fn record(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
     let hash = |word| password::check(word).and_then(|()| password::hash(word, context));
     let password_hash = source.password.map(hash).transpose()?;
-    let (ssh_keys, user_data) = (source.setup.ssh_keys.clone(), source.setup.user_data.clone());
+    let ssh_keys = source.setup.ssh_keys.clone();
+    let user_data = source.setup.user_data.clone();
     records::write(&draft.join(CLOUD_INIT_RECORD), &Record { ssh_keys, password_hash, user_data })
 }
 

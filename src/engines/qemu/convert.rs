@@ -84,7 +84,8 @@ fn form_of(file: &File) -> DiskFormat {
 
 /// Makes the disk of a draft from a user's file.
 pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
-    let (what, folder) = ("copy the machine's disk", draft.join(FOLDER));
+    let what = "copy the machine's disk";
+    let folder = draft.join(FOLDER);
     let form = form_of(given);
     if !matches!(form, DiskFormat::Ova) {
         format_of(form)?;
@@ -96,7 +97,8 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
     let copy = File::create_new(folder.join(SOURCE)).failed_to(what)?;
     match form {
         DiskFormat::Ova => {
-            let (pool, mut written) = (Capacity::of(draft)?, 0);
+            let pool = Capacity::of(draft)?;
+            let mut written = 0;
             let write = |chunk: &[u8]| {
                 written += chunk.len() as u64;
                 pool.admit("the machine's disk", written)?;
@@ -130,7 +132,8 @@ pub(crate) fn in_draft(
 
 /// Checks and converts the file [`SOURCE`], and removes it.
 fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
-    let (what, folder) = ("convert the machine's disk", draft.join(FOLDER));
+    let what = "convert the machine's disk";
+    let folder = draft.join(FOLDER);
     let copy = records::open_regular_file(&folder.join(SOURCE)).failed_to(what)?;
     // The pool's free space is exact only after a sync.
     copy.sync_all().failed_to(what)?;

@@ -66,7 +66,8 @@ fn copy(
     jobs::end(&connect, JOB)?;
     let base = bitmaps::choose(&mut connect()?, request.earlier)?;
     (request.admit)(base.map(|(_, bytes)| bytes))?;
-    let (folder, length) = (request.target.parent().unwrap_or(request.target), image::disk_bytes(disk)?);
+    let folder = request.target.parent().unwrap_or(request.target);
+    let length = image::disk_bytes(disk)?;
     let name = request.target.file_name().unwrap_or_default().display();
     let mut create = program::command("qemu-img");
     create.current_dir(folder).args([
@@ -80,7 +81,8 @@ fn copy(
     ]);
     program::run(create.arg(length.to_string()), context)?;
     let open = |path: &Path| File::options().read(true).write(true).open(path).failed_to("open the copy");
-    let (index, data) = (open(&folder.join(INDEX))?, open(request.target)?);
+    let index = open(&folder.join(INDEX))?;
+    let data = open(request.target)?;
     let run = || {
         add_target(&mut connect()?, &index, &data)?;
         let is_stored =

@@ -154,7 +154,8 @@ pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware
     let mut qmp = Qmp::connect(&machine.server_dir.folder, super::jobs::TIMEOUT)?;
     let Build { devices, hidden_features, .. } =
         records::read(&server_dir.folder.join(BUILD_FILE))?.unwrap_or_default();
-    let (machine_type, address_bits) = (machine_type(&mut qmp)?, address_bits(&mut qmp)?);
+    let machine_type = machine_type(&mut qmp)?;
+    let address_bits = address_bits(&mut qmp)?;
     let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
     let question = processor::question(devices.cpu_model, &hidden_features, is_emulated);
     let mut processor = Processor::of(&qmp.ask("query-cpu-model-expansion", question)?);
@@ -242,7 +243,8 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
 }
 
 fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<String> {
-    let ((major, minor), (own_major, own_minor)) = (hardware.version, capabilities.version);
+    let (major, minor) = hardware.version;
+    let (own_major, own_minor) = capabilities.version;
     let kind = |is_emulated| if is_emulated { "under emulation" } else { "with KVM" };
     let lacking = hardware.features.iter().filter(|name| capabilities.processor.lacks.contains(name));
     let lacking = Vec::from_iter(lacking.take(NAMED_FEATURES).map(String::as_str));

@@ -86,8 +86,8 @@ impl Identity {
 pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
     let model = if virtualization::current().is_active() { CpuModel::Host } else { CpuModel::V2 };
     Record::edit(draft, |record| {
-        (record.machine_type, record.cpu_model) =
-            (Some(FIRST_MACHINE_TYPE.to_owned()), Some(model.to_string()));
+        record.machine_type = Some(FIRST_MACHINE_TYPE.to_owned());
+        record.cpu_model = Some(model.to_string());
         record.hides_nesting = true;
     })
 }
@@ -126,13 +126,15 @@ pub(super) fn settle(
     let alias = listed
         .lines()
         .find_map(|line| line.strip_prefix("q35 ")?.split_once("(alias of ")?.1.split(')').next());
-    let (record, newest) = (Record::read(volume)?, alias.unwrap_or("q35"));
+    let record = Record::read(volume)?;
+    let newest = alias.unwrap_or("q35");
     let wanted = record.machine_type.as_deref().unwrap_or(newest);
     let model = chosen.or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?)).unwrap_or_default();
     let model = processor::resolved(model, accelerator.is_emulated());
     let written = Record::edit(volume, |record| {
         record.id.get_or_insert_with(|| server_dir.server.to_string());
-        (record.machine_type, record.cpu_model) = (Some(wanted.to_owned()), Some(model.to_string()));
+        record.machine_type = Some(wanted.to_owned());
+        record.cpu_model = Some(model.to_string());
     });
     if let Err(problem) = written {
         tracing::warn!("vps" = %server_dir.server, "cannot record a machine's identity yet: {problem}");

@@ -60,7 +60,8 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     }
     let size = disk_bytes(&draft.join(DISK))?;
     if let Some(wanted) = ServerOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size) {
-        let (wanted, size) = (format_bytes(*wanted), format_bytes(size));
+        let wanted = format_bytes(*wanted);
+        let size = format_bytes(size);
         return Err(invalid(format!(
             "the image's disk has {size}, and cannot shrink to {wanted}; leave the size out"
         )));
@@ -91,8 +92,8 @@ fn empty_disk_bytes(source: &VolumeSource<'_>) -> u64 {
 
 /// Gives the disk of a stopped machine the size of its option, if that is more.
 pub(super) fn grow(volume: &Path, options: &[ServerOption]) -> Result<(), Problem> {
-    let (disk, wanted) =
-        (volume.join(DISK), ServerOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512));
+    let disk = volume.join(DISK);
+    let wanted = ServerOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512);
     if disk_bytes(&disk)? < wanted {
         bitmaps::remove_invalid(&disk)?;
         let mut resize = program::command("qemu-img");
@@ -133,7 +134,8 @@ pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result
     let what = "copy the machine's files";
     let total = source.metadata().failed_to(what)?.len();
     Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's file", total)?;
-    let (mut target, mut done) = (File::create_new(target).failed_to(what)?, 0);
+    let mut target = File::create_new(target).failed_to(what)?;
+    let mut done = 0;
     while done < total {
         context.check()?;
         match io::copy(&mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - done)), &mut target)
@@ -185,7 +187,8 @@ pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes, offset).map_or(0, |()| u64::from_be_bytes(bytes))
     };
-    let (magic, version) = (field(0) >> 32, field(0) & 0xffff_ffff);
+    let magic = field(0) >> 32;
+    let version = field(0) & 0xffff_ffff;
     let flaw = if magic != MAGIC {
         "is not in the format qcow2"
     } else if field(8) != 0 {

@@ -26,7 +26,8 @@ const SIGNATURES: [[u8; 5]; 2] = [*b"CD001", *b"BEA01"];
 
 /// Copies a user's ISO into a draft, and returns its size.
 pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<u64, Problem> {
-    let (mut signature, bytes) = ([0; 5], file.metadata().failed_to("read the ISO")?.len());
+    let mut signature = [0; 5];
+    let bytes = file.metadata().failed_to("read the ISO")?.len();
     if file.read_exact_at(&mut signature, SIGNATURE_OFFSET).is_err() || !SIGNATURES.contains(&signature) {
         return Err(invalid("the file is no ISO; give the image of a CD or a DVD, unpacked"));
     }
@@ -36,7 +37,8 @@ pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<
 
 /// Writes the ISO of another pool into a draft. It leaves the pool its reserve.
 pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem> {
-    let (pool, what) = (Capacity::of(draft)?, "receive the ISO");
+    let pool = Capacity::of(draft)?;
+    let what = "receive the ISO";
     let mut file = File::create_new(draft.join(ISO)).failed_to(what)?;
     pool.admit("the ISO", io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).failed_to(what)?)
 }
@@ -51,7 +53,8 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
     if !is_inserted(definition) {
         return remove_if_ejected(volume, definition).map(|()| Vec::new());
     }
-    let (mut device, mut arguments) = (format!("ide-cd,id={DRIVE},bus=ide.0,bootindex=2"), Vec::new());
+    let mut device = format!("ide-cd,id={DRIVE},bus=ide.0,bootindex=2");
+    let mut arguments = Vec::new();
     // A machine that arrives by a live move has the drive of its start, which may be empty by now.
     if records::open_regular_file(&volume.join(ISO)).is_ok() {
         arguments.extend(raw_file_arguments(NODE, &volume.join(ISO), true)?);

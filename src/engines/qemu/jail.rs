@@ -35,13 +35,15 @@ pub(super) fn is_owner(user: u32) -> bool {
 /// QEMU's arguments for a machine's root folder and user. `help` is the output of `-help`:
 /// `-run-with` has replaced `-chroot` in version 9.0, and `-runas` in 10.0.
 pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String>, Problem> {
-    let (root, user) = (server_dir.folder.join(ROOT_FOLDER), user_of(&server_dir.folder, &server_dir.name)?);
+    let root = server_dir.folder.join(ROOT_FOLDER);
+    let user = user_of(&server_dir.folder, &server_dir.name)?;
     // A library expects a missing file, and not always one that it may not look for.
     let made = fs::create_dir_all(&root)
         .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
     made.failed_to("make the root folder of QEMU")?;
     let root = root.to_str().ok_or_else(|| invalid("the path of the service's folder is not UTF-8"))?;
-    let (mut arguments, mut run_with) = (Vec::new(), Vec::new());
+    let mut arguments = Vec::new();
+    let mut run_with = Vec::new();
     for (flag, key, value) in [("-chroot", "chroot", root), ("-runas", "user", &format!("{user}:{user}"))] {
         if help.contains(&format!("\n{flag} ")) && !help.contains(&format!("[,{key}=")) {
             arguments.extend([flag, value].map(str::to_owned));
@@ -102,7 +104,8 @@ mod tests {
         let folders = ["a", "b"].map(|name| servers.join(name));
         folders.iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
         let users = |name| folders.each_ref().map(|folder| user_of(folder, name).unwrap());
-        let (first, again) = (users("same"), users("renamed"));
+        let first = users("same");
+        let again = users("renamed");
         fs::remove_dir_all(servers).unwrap();
         assert!(first[0] != first[1] && first == again && first.into_iter().all(is_owner), "{first:?}");
     }

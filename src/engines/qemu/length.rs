@@ -45,7 +45,8 @@ fn end_by_gpt(file: &File) -> Option<u64> {
     let sector = [SECTOR_BYTES, 4_096]
         .into_iter()
         .find(|at| number(file, *at, 8) == Some(u64::from_le_bytes(*b"EFI PART")))?;
-    let (table, size) = (number(file, sector + 72, 4)? * sector, number(file, sector + 84, 4)?);
+    let table = number(file, sector + 72, 4)? * sector;
+    let size = number(file, sector + 84, 4)?;
     let entries = (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|index| table + index * size);
     let last_sectors = entries
         .filter(|entry| number(file, *entry, 8) != Some(0))
@@ -66,6 +67,7 @@ fn end_by_mbr(file: &File) -> Option<u64> {
 
 fn end_by_ext4(file: &File) -> Option<u64> {
     let field = |offset, width| number(file, EXT4_SUPERBLOCK + offset, width);
-    let (blocks, shift) = (field(4, 4)?, field(24, 4)?);
+    let blocks = field(4, 4)?;
+    let shift = field(24, 4)?;
     (field(56, 2)? == 0xef53 && shift <= 6).then(|| blocks << (10 + shift))
 }

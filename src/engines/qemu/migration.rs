@@ -152,7 +152,8 @@ impl Side {
     pub(crate) fn send_memory(&mut self, socket: UnixStream, check: Check<'_>) -> Result<Instant, Problem> {
         self.qmp.name_file("memory", &socket)?;
         drop(socket);
-        let (mut aim, has_mirror) = (PAUSE_MILLIS.0, self.has_mirror);
+        let mut aim = PAUSE_MILLIS.0;
+        let has_mirror = self.has_mirror;
         self.qmp.ask("migrate-set-parameters", json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}))?;
         self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
         self.until(check, |qmp| {

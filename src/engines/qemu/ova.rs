@@ -51,7 +51,8 @@ pub(crate) fn unpack(
         [only] => only,
         [] => return Err(invalid("the OVA holds no disk; give a disk as qcow2, raw, VMDK, VHDX or OVA")),
         [first, second, ..] => {
-            let (first, second) = (quoted(first), quoted(second));
+            let first = quoted(first);
+            let second = quoted(second);
             return Err(invalid(format!(
                 "the OVA holds {first} and {second}, and a machine has one disk; unpack it with tar, and give one of them"
             )));
@@ -67,7 +68,8 @@ pub(crate) fn unpack(
 }
 
 fn members_of(archive: &mut (impl Read + Seek)) -> io::Result<BTreeMap<String, Range>> {
-    let (length, mut members) = (archive.seek(SeekFrom::End(0))?, BTreeMap::new());
+    let length = archive.seek(SeekFrom::End(0))?;
+    let mut members = BTreeMap::new();
     archive.rewind()?;
     for (count, member) in tar::Archive::new(archive).entries_with_seek()?.enumerate() {
         let member = member?;
@@ -128,7 +130,8 @@ impl<R: Read + Seek> Ova<'_, R> {
             invalid(format!("the OVA's descriptor {shown} is damaged: {why}; {AGAIN}"))
         };
         let named = |name| elements(&text, name).map_err(|why| damaged(&why));
-        let (listed, disks) = (named("File")?, named("Disk")?);
+        let listed = named("File")?;
+        let disks = named("Disk")?;
         let mut files = BTreeMap::new();
         for (file, href) in listed.iter().filter_map(|file| Some((file, file_name(file.get("href")?)))) {
             let name = if self.members.contains_key(href) {
@@ -155,7 +158,8 @@ impl<R: Read + Seek> Ova<'_, R> {
 
     fn verify_checksums(&mut self) -> Result<(), Problem> {
         let Some((shown, text)) = self.text(".mf")? else { return Ok(()) };
-        let (mut verified, context) = (BTreeSet::new(), self.context);
+        let mut verified = BTreeSet::new();
+        let context = self.context;
         for (number, line) in (1..)
             .zip(text.lines().map(str::trim))
             .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
@@ -164,8 +168,8 @@ impl<R: Read + Seek> Ova<'_, R> {
             let as_sha256sum =
                 || line.split_once(' ').map(|(digits, name)| (name.trim_start_matches([' ', '*']), digits));
             let (name, digits) = tagged().or_else(as_sha256sum).unwrap_or_default();
-            let (name, digits) =
-                (file_name(name), digits.trim().trim_start_matches('=').trim().to_lowercase());
+            let name = file_name(name);
+            let digits = digits.trim().trim_start_matches('=').trim().to_lowercase();
             let algorithms = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA512];
             let algorithm = algorithms.into_iter().find(|one| one.output_len() * 2 == digits.len()).ok_or_else(|| {
                 invalid(format!("line {number} of the OVA's manifest {shown} is not like SHA256(disk1.vmdk)= DIGITS; {AGAIN}"))
@@ -199,7 +203,8 @@ impl<R: Read + Seek> Read for Joined<'_, R> {
         let Some((offset, left)) = self.1.last_mut() else { return Ok(0) };
         let (part, _) = buffer.split_at_mut((*left).min(buffer.len() as u64) as usize);
         self.0.seek(SeekFrom::Start(*offset)).and_then(|_| self.0.read_exact(part))?;
-        (*offset, *left) = (*offset + part.len() as u64, *left - part.len() as u64);
+        *offset = *offset + part.len() as u64;
+        *left = *left - part.len() as u64;
         Ok(part.len())
     }
 }
@@ -209,7 +214,8 @@ fn for_each_chunk(
     mut take: impl FnMut(&[u8]) -> Result<(), Problem>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let (mut chunk, mut done) = (Vec::new(), 0);
+    let mut chunk = Vec::new();
+    let mut done = 0;
     while file.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(unreadable)? != 0 {
         context.check().and_then(|()| take(&chunk))?;
         done += chunk.len() as u64;
@@ -221,10 +227,13 @@ fn for_each_chunk(
 
 /// The attributes of each element with this name, without their namespaces.
 fn elements(xml: &str, name: &str) -> Result<Vec<BTreeMap<String, String>>, String> {
-    let (mut reader, mut found, mut open) = (quick_xml::Reader::from_str(xml), Vec::new(), 0);
+    let mut reader = quick_xml::Reader::from_str(xml);
+    let mut found = Vec::new();
+    let mut open = 0;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     loop {
-        let (start, event) = (reader.buffer_position(), reader.read_event());
+        let start = reader.buffer_position();
+        let event = reader.read_event();
         let with_line = |error: &dyn std::fmt::Display| {
             format!(
                 "line {}: {error}",

@@ -31,7 +31,8 @@ fn lock(server_dir: &ServerDir) -> Result<File, Problem> {
 
 /// The QEMU that has the disk: the machine, or else a new reader.
 pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machine, Problem> {
-    let (_lock, own) = (end(server_dir)?, server_dir_beside(server_dir));
+    let _lock = end(server_dir)?;
+    let own = server_dir_beside(server_dir);
     if let Some(machine) = Machine::find(server_dir) {
         return Ok(machine);
     }

@@ -11,7 +11,8 @@ use crate::problem::failed;
 /// Gives a running machine its recorded limit. It holds until QEMU ends, and slows no snapshot.
 pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
     let (Some(machine), Some(limits)) = (Machine::find(server_dir), Limits::read(server_dir)) else { return Ok(()) };
-    let (mut qmp, rate) = (machine.connect()?, limits.io_rate.unwrap_or(0));
+    let mut qmp = machine.connect()?;
+    let rate = limits.io_rate.unwrap_or(0);
     let disks = qmp.ask("query-block", json!({}))?;
     // The drives of the firmware and of an ISO are listed too.
     let is_virtio =

@@ -88,11 +88,10 @@ impl Repository<'_> {
         let mut running = self.start(call)?;
         let mut output = Lines::of(running.0.stdout.take()).failed_to("read from restic")?;
         let mut errors = Lines::of(running.0.stderr.take()).failed_to("read from restic")?;
-        let (began, mut messages) = (
-            Instant::now(),
-            Messages::new(&self.location, call.arguments.first().map_or("", String::as_str)),
-        );
-        let (mut work, mut checked_at) = (Work { at: began, bytes: 0, ticks: 0 }, began);
+        let began = Instant::now();
+        let mut messages = Messages::new(&self.location, call.arguments.first().map_or("", String::as_str));
+        let mut work = Work { at: began, bytes: 0, ticks: 0 };
+        let mut checked_at = began;
         let mut is_released = false;
         loop {
             self.context.check()?;
@@ -208,7 +207,8 @@ impl Work {
             counters.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok()).unwrap_or(0)
         };
         let written = counter("wchar:").saturating_sub(printed_bytes);
-        let (bytes, ticks) = (counter("rchar:") + written, process.stat().map_or(0, |stat| stat.cpu_ticks));
+        let bytes = counter("rchar:") + written;
+        let ticks = process.stat().map_or(0, |stat| stat.cpu_ticks);
         if bytes >= self.bytes + PROGRESS_BYTES || ticks >= self.ticks + PROGRESS_TICKS {
             *self = Self { at: Instant::now(), bytes, ticks };
         }

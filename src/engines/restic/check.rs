@@ -95,7 +95,8 @@ impl Repository<'_> {
             if damage.has_unreadable_tree && damage.changed.is_empty() {
                 share = Some(DataShare::WHOLE);
             }
-            (*listing, repairs) = (self.list(TAG)?, repairs + 1);
+            *listing = self.list(TAG)?;
+            repairs = repairs + 1;
         }
     }
 
@@ -152,8 +153,10 @@ impl Changed {
 
 /// Moves a file out of restic's sight, if its hash proves that it has changed.
 fn set_aside(repository: &Path, file: &Changed) -> io::Result<()> {
-    let ((folder, id), repository) = (file.place(), fs::canonicalize(repository)?);
-    let (from, to) = (repository.join(folder), repository.join(DAMAGED_FOLDER));
+    let (folder, id) = file.place();
+    let repository = fs::canonicalize(repository)?;
+    let from = repository.join(folder);
+    let to = repository.join(DAMAGED_FOLDER);
     fs::create_dir_all(&to)?;
     if fs::canonicalize(&from)? != from || fs::canonicalize(&to)? != to {
         return Err(io::Error::other("its way leads through a link"));
@@ -168,7 +171,9 @@ fn set_aside(repository: &Path, file: &Changed) -> io::Result<()> {
 }
 
 fn hash_of(path: &Path) -> io::Result<String> {
-    let (file, mut hash, mut chunk) = (records::open_regular_file(path)?, Context::new(&SHA256), Vec::new());
+    let file = records::open_regular_file(path)?;
+    let mut hash = Context::new(&SHA256);
+    let mut chunk = Vec::new();
     while (&file).take(1 << 20).read_to_end(&mut chunk)? != 0 {
         hash.update(&chunk);
         chunk.clear();

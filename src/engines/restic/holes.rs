@@ -20,7 +20,9 @@ const SPARE_BYTES: u64 = 8 << 30;
 /// Checks the files of a container. `disk_bytes` is the size of its disk, if it has one.
 pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
     let top = volume.join(ROOTFS);
-    let (mut folders, mut read, mut held) = (vec![top.clone()], 0_u64, 0_u64);
+    let mut folders = vec![top.clone()];
+    let mut read = 0_u64;
+    let mut held = 0_u64;
     let mut largest = (0, PathBuf::new());
     while let Some(folder) = folders.pop() {
         context.check()?;
@@ -30,7 +32,8 @@ pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContex
                 Ok(found) if found.is_dir() => folders.push(entry.path()),
                 Ok(found) if found.is_file() => {
                     let own = found.blocks().saturating_mul(512) / found.nlink().max(1);
-                    (read, held) = (read.saturating_add(found.len()), held.saturating_add(own));
+                    read = read.saturating_add(found.len());
+                    held = held.saturating_add(own);
                     if largest.0 < found.len() {
                         largest = (found.len(), entry.path());
                     }

@@ -62,7 +62,8 @@ pub(super) struct Location {
 
 impl Location {
     pub(super) fn parse(access: &RepositoryAccess) -> Result<Self, Problem> {
-        let (text, password) = (access.location.as_str(), &access.secrets.password.0);
+        let text = access.location.as_str();
+        let password = &access.secrets.password.0;
         if text.len() > MAX_LOCATION_BYTES || text.contains(char::is_control) {
             return Err(invalid("the repository's address must be one line of at most 1,024 bytes"));
         }

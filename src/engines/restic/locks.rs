@@ -37,7 +37,8 @@ pub(super) struct Locks {
 
 impl Locks {
     pub(super) fn of(location: &str, home: &Path) -> Result<Self, Problem> {
-        let (mut open, file) = (records::held(&OPEN), home.join(NAME_FILE));
+        let mut open = records::held(&OPEN);
+        let file = home.join(NAME_FILE);
         open.retain(|_, writers| Arc::strong_count(writers) > 1);
         let host_name = match records::read(&file) {
             Ok(Some(name)) => name,

@@ -47,7 +47,8 @@ impl Repository<'_> {
             return convert::in_draft(DISK, "qcow2", draft, None, self.context);
         }
         // The only owner outside the container that the sandbox can give a file is the host's root.
-        let (mut find, unknown) = (program::command("find"), (FIRST_ID + UNKNOWN_ID).to_string());
+        let mut find = program::command("find");
+        let unknown = (FIRST_ID + UNKNOWN_ID).to_string();
         find.current_dir(draft).args([ROOTFS, "-uid", "0", "-exec", "chown", "-h", &unknown, "{}", "+", ","]);
         find.args(["-gid", "0", "-exec", "chgrp", "-h", &unknown, "{}", "+"]);
         program::run(&mut find, self.context).map(drop)
@@ -121,7 +122,8 @@ fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
     let what = "read the restored files";
     for (count, entry) in fs::read_dir(draft).failed_to(what)?.enumerate() {
         let entry = entry.failed_to(what)?;
-        let (name, found) = (entry.file_name(), entry.metadata().failed_to(what)?);
+        let name = entry.file_name();
+        let found = entry.metadata().failed_to(what)?;
         if is_container && name == ROOTFS && found.is_dir() {
             continue;
         }

@@ -89,7 +89,8 @@ impl Listing {
     pub(super) fn of(snapshots: &[Snapshot]) -> Self {
         let own = snapshots.iter().filter(|one| is_id(&one.id) && one.tags().any(|tag| tag == TAG));
         let voided: Vec<_> = own.clone().filter_map(Snapshot::voided).collect();
-        let (mut listing, mut seen) = (Self::default(), BTreeSet::new());
+        let mut listing = Self::default();
+        let mut seen = BTreeSet::new();
         for snapshot in own {
             let id = snapshot.id.clone();
             if voided.iter().any(|start| id.starts_with(start)) || snapshot.voided().is_some() {

@@ -31,12 +31,14 @@ impl Repository<'_> {
         keeps_all: bool,
         interrupt: impl FnOnce(),
     ) -> Result<(), Problem> {
-        let (mut state, mut heading) = (BufReader::with_capacity(MAX_BODY, state), String::new());
+        let mut state = BufReader::with_capacity(MAX_BODY, state);
+        let mut heading = String::new();
         state.by_ref().take(MAX_HEADING_BYTES).read_line(&mut heading).failed_to("receive the state")?;
         let cluster = heading.split_whitespace().next_back().and_then(ClusterId::parse);
         let cluster =
             cluster.ok_or_else(|| invalid("the first line of a state must end with a cluster's id"))?;
-        let (host, tags) = (format!("--host={STATE_TAG}"), format!("--tag={STATE_TAG},cluster={cluster}"));
+        let host = format!("--host={STATE_TAG}");
+        let tags = format!("--tag={STATE_TAG},cluster={cluster}");
         let (sender, started) = mpsc::channel::<ChildStdin>();
         // restic saves what it has when its input ends. So after a failure the input stays open
         // until restic is ended.

@@ -151,7 +151,8 @@ impl Service {
             if !self.alone.is_borrowed(epoch_token.server) && self.find_volume(epoch_token.server)?.is_some() {
                 return Err(invalid("this host still has an earlier volume of it"));
             }
-            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: epoch_token.server, point });
+            let pool = definition.pool.clone();
+            let contents = Contents::Point { of: epoch_token.server, point };
             if self.find_volume(epoch_token.server)?.is_none() {
                 let setup = GuestSetup::default();
                 execute(EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup })?;

@@ -43,7 +43,8 @@ impl Service {
         let mut servers =
             Vec::from_iter(present.0.iter().map(|&server_id| ServerAudio { server: server_id, ..ServerAudio::default() }));
         if present != *matched {
-            let (mut found, mut is_whole) = (BTreeMap::new(), true);
+            let mut found = BTreeMap::new();
+            let mut is_whole = true;
             for (position, server_id) in present.0.iter().enumerate() {
                 let own = guest(&self.server_dirs.of(*server_id)).and_then(|guest| guest.ports(&links).ok());
                 is_whole &= own.is_some();
@@ -56,7 +57,8 @@ impl Service {
                 outcome.failed_to("attach the classifier for audio")?;
             }
             attached.keys().filter(|port| !found.contains_key(port)).for_each(|port| counters.detach(*port));
-            (*attached, *matched) = (found, if is_whole { present } else { Default::default() });
+            *attached = found;
+            *matched = if is_whole { present } else { Default::default() };
         }
         counters.read(attached, &mut servers);
         servers.retain(|server| server.now != 0);

@@ -82,8 +82,8 @@ impl Service {
             }
         };
         // A new order takes the table over from one whose leader has died.
-        let (table, began) =
-            (format!("palisade_acme{}_{}", u8::from(server.is_some()), self.server_dirs.tag), Instant::now());
+        let table = format!("palisade_acme{}_{}", u8::from(server.is_some()), self.server_dirs.tag);
+        let began = Instant::now();
         let mut responder = {
             let mut orders = held(&ORDERS);
             orders.insert(table.clone(), began);
@@ -107,7 +107,8 @@ impl Service {
         }
         let mut command = Hooks::new(self.server_dirs.directory.join(folder::HOOKS)).command(hook)?;
         command.args([verb, &format!("_acme-challenge.{name}."), value]);
-        let (context, began) = (CallContext::default(), Instant::now());
+        let context = CallContext::default();
+        let began = Instant::now();
         let watch = || _ = (HOOK_TIMEOUT < began.elapsed()).then(|| context.cancel());
         program::run_watched(&mut command, &context, watch).map(drop).map_err(|problem| {
             match context.check() {

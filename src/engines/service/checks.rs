@@ -179,7 +179,8 @@ fn check_wake(definition: &RunConfig, connections: &[DeadConnection]) -> Result<
 }
 
 fn check_hidden_resets(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Result<(), Problem> {
-    let (most, longest) = (HiddenResets::MAX, HiddenResets::MAX_SECONDS);
+    let most = HiddenResets::MAX;
+    let longest = HiddenResets::MAX_SECONDS;
     if most < macs.len().max(closing_ports.len()) || longest < *seconds {
         return Err(invalid(format!(
             "resets are hidden for at most {most} cards and ports, and {longest} s"
@@ -222,7 +223,8 @@ fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
 }
 
 fn check_nics(definition: &RunConfig) -> Result<(), Problem> {
-    let (most_nics, most_addresses) = (ServerSpec::MAX_NICS, ServerSpec::MAX_ADDRESSES);
+    let most_nics = ServerSpec::MAX_NICS;
+    let most_addresses = ServerSpec::MAX_ADDRESSES;
     if most_nics < definition.nics().count() || most_addresses < definition.addresses().count() {
         return Err(invalid(format!(
             "a server has at most {most_nics} cards and {most_addresses} addresses"
@@ -246,7 +248,8 @@ fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
             "{bridge} is not a bridge's name; use up to 15 letters and digits, such as br0"
         )));
     }
-    let (address, gateway) = (nic.address.addr(), nic.gateway);
+    let address = nic.address.addr();
+    let gateway = nic.gateway;
     let is_odd = address.is_unspecified() || address.is_loopback() || address.is_multicast();
     if is_odd || nic.address.prefix_len() == 0 {
         return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", nic.address)));

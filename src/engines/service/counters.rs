@@ -26,14 +26,14 @@ pub(super) struct DiskCounts(Mutex<()>);
 
 impl Service {
     pub(super) fn counters(self: &Arc<Self>, servers: Vec<ServerId>) -> Vec<(ServerId, Counters)> {
-        let (links, traffic) =
-            (netlink::links().unwrap_or_default(), traffic::of_links().unwrap_or_default());
+        let links = netlink::links().unwrap_or_default();
+        let traffic = traffic::of_links().unwrap_or_default();
         let read = |server: &ServerId| {
             let server_dir = self.server_dirs.of(*server);
             let running = guest(&server_dir).map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
             let volume = self.meters.last_size(*server).and_then(|(_, volume)| volume);
-            let (disk_bytes, volume_bytes) =
-                (volume.and_then(|measured| measured.size.referenced_bytes), volume.map(|measured| measured.for_quota));
+            let disk_bytes = volume.and_then(|measured| measured.size.referenced_bytes);
+            let volume_bytes = volume.map(|measured| measured.for_quota);
             (*server, Counters { disk_bytes, volume_bytes, ..running.unwrap_or_default() })
         };
         let counters = servers.iter().map(read).collect();

@@ -193,7 +193,8 @@ impl Deadlines {
 
     /// Makes `port-up` give a server's new ports their deadline, if its lease has one.
     pub(super) fn prepare(&self, server_dir: &ServerDir) -> Result<(), Problem> {
-        let (_guard, path) = (held(&self.writing), server_dir.folder.join(HOOK_FILE));
+        let _guard = held(&self.writing);
+        let path = server_dir.folder.join(HOOK_FILE);
         // A server without a folder cannot run, and must not fail the renewal of all leases.
         if !server_dir.folder.is_dir() {
             return Ok(());

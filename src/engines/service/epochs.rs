@@ -94,7 +94,8 @@ impl Epochs {
         second: Option<String>,
     ) -> Result<(), Problem> {
         let note = |record: &mut Record| {
-            (record.volume, record.second) = (pool.map(|pool| (pool.to_owned(), epoch_token.epoch)), second);
+            record.volume = pool.map(|pool| (pool.to_owned(), epoch_token.epoch));
+            record.second = second;
             Ok(())
         };
         self.change(epoch_token, note).map(drop)
@@ -129,8 +130,8 @@ impl Epochs {
     pub(super) fn record_drop(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             let kept = record.second.take().filter(|second| second != pool);
-            (record.volume, record.dropped) =
-                (kept.map(|kept| (kept, epoch_token.epoch)).or(record.volume.take()), Some(epoch_token.epoch));
+            record.volume = kept.map(|kept| (kept, epoch_token.epoch)).or(record.volume.take());
+            record.dropped = Some(epoch_token.epoch);
             Ok(())
         };
         self.change(self.after(epoch_token)?, note).map(drop)
@@ -150,7 +151,9 @@ impl Epochs {
         let path = self.path(epoch_token.server);
         let before: Record = records::read(&path)?.unwrap_or_default();
         if epoch_token.epoch < before.epoch {
-            let (server, given, seen) = (epoch_token.server, epoch_token.epoch, before.epoch);
+            let server = epoch_token.server;
+            let given = epoch_token.epoch;
+            let seen = before.epoch;
             let detail = format!("this host is no longer owner of {server} (epoch {given} < {seen})");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }

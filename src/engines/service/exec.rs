@@ -90,9 +90,12 @@ fn run_with_pipes(
     session: &Session,
 ) -> Result<CommandExit, Problem> {
     let pipe = || attach::pipe(invocation).failed_to("make a pipe");
-    let ((its_input, input), (output, its_output), (errors, its_errors)) = (pipe()?, pipe()?, pipe()?);
+    let (its_input, input) = pipe()?;
+    let (output, its_output) = pipe()?;
+    let (errors, its_errors) = pipe()?;
     let command = container.attach(invocation, Streams::Pipes([its_input, its_output, its_errors]))?;
-    let (outputs, is_over) = ([output.into(), errors.into()], AtomicBool::new(false));
+    let outputs = [output.into(), errors.into()];
+    let is_over = AtomicBool::new(false);
     let pass_input = || input::to_pipe(session, input.into(), &is_over);
     thread::scope(|scope| {
         thread::Builder::new().spawn_scoped(scope, pass_input).failed_to("start a thread")?;
@@ -110,7 +113,8 @@ fn run_with_terminal(
     let (master, slave) = open_terminal(size).failed_to("open a terminal")?;
     let command = container.attach(invocation, Streams::Terminal(slave.as_fd()))?;
     // `lxc-attach` discards the input that arrives before it has started the command.
-    let (command_end, is_over) = (relay::wait_for_start(&command, session), AtomicBool::new(false));
+    let command_end = relay::wait_for_start(&command, session);
+    let is_over = AtomicBool::new(false);
     release_output(slave).failed_to("set up the terminal")?;
     let pass_input = || input::to_terminal(session, &master, &is_over);
     thread::scope(|scope| {

@@ -72,7 +72,8 @@ impl Service {
     }
 
     fn instruct(&self, orders: Orders) -> Result<Findings, Problem> {
-        let (directory, agent) = (&self.server_dirs.directory, &self.fence_agent);
+        let directory = &self.server_dirs.directory;
+        let agent = &self.fence_agent;
         let instruction = Instruction { orders, classifier: self.deadlines.classifier_ids() };
         let mut timeouts = held(&agent.timeouts);
         let mut answer = fence_agent::instruct(directory, &instruction);

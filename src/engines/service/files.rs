@@ -94,7 +94,8 @@ impl Service {
         if self.is_machine(file.server)? {
             return super::agent::files::upload(&self.machine(file.server)?, file, session).map(|()| None);
         }
-        let (server_dir, (pool, _)) = (self.server_dirs.of(file.server), self.container_volume(file.server)?);
+        let server_dir = self.server_dirs.of(file.server);
+        let (pool, _) = self.container_volume(file.server)?;
         let epoch = self.epochs.epoch(file.server)?;
         plan::check_target(&self.guest_files(&server_dir)?, file)?;
         session.cancelling(|context| {

@@ -85,7 +85,8 @@ impl Filters {
     /// Gives a running server the filter of a definition; see [`Settings::following`].
     pub(super) fn follow(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
         filter::check(definition)?;
-        let (state, files) = (held(&self.state), PortFiles(&server_dir.folder));
+        let state = held(&self.state);
+        let files = PortFiles(&server_dir.folder);
         let old = files.settings().unwrap_or_else(|| Settings::of(definition));
         let new = old.following(definition);
         let links = netlink::links().failed_to("list the host's interfaces")?;
@@ -131,7 +132,8 @@ impl Filters {
     }
 
     fn reports(&self, isolation: &Isolation) -> std::io::Result<Vec<FilterReport>> {
-        let (noticed, mut reports) = (Noticed::read(&self.table)?, Vec::new());
+        let noticed = Noticed::read(&self.table)?;
+        let mut reports = Vec::new();
         if noticed.is_empty() {
             return Ok(reports);
         }
@@ -161,7 +163,8 @@ impl Filters {
 
     /// Restores rules that another program has removed, and removes those of ports that have gone.
     pub(super) fn watch(&self) {
-        let (mut seen, mut repaired) = (None::<Kernel>, Instant::now());
+        let mut seen = None::<Kernel>;
+        let mut repaired = Instant::now();
         loop {
             let now = Kernel::read(&self.table).ok();
             let has_changed =
@@ -170,7 +173,8 @@ impl Filters {
                 if let Err(problem) = self.repair(&held(&self.state)) {
                     tracing::warn!("cannot restore the filters of the ports: {problem}");
                 }
-                (seen, repaired) = (now, Instant::now());
+                seen = now;
+                repaired = Instant::now();
             }
             thread::sleep(WATCH_INTERVAL);
         }
@@ -185,8 +189,10 @@ impl Filters {
     }
 
     fn repair(&self, state: &State) -> Result<(), Problem> {
-        let (mut servers, mut ended, mut wanted, mut outcome) =
-            (Vec::new(), Vec::new(), BTreeSet::new(), Ok(()));
+        let mut servers = Vec::new();
+        let mut ended = Vec::new();
+        let mut wanted = BTreeSet::new();
+        let mut outcome = Ok(());
         for server_dir in self.server_dirs.all() {
             let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
             if !state.starting.contains(&server_dir.server) && guest(&server_dir).is_none() {

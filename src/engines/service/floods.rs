@@ -49,7 +49,8 @@ impl Floods {
     /// Waits a moment for servers that have filled a file.
     fn next(&self) -> Vec<ServerId> {
         let _ready_or_late = poll(&mut [PollFd::new(&self.renames, PollFlags::IN)], Some(&CHECK_INTERVAL));
-        let (mut buffer, mut filled) = ([MaybeUninit::uninit(); 4_096], Vec::new());
+        let mut buffer = [MaybeUninit::uninit(); 4_096];
+        let mut filled = Vec::new();
         let mut events = inotify::Reader::new(&self.renames, &mut buffer);
         while let Ok(event) = events.next() {
             let mut watched = held(&self.watched);

@@ -73,7 +73,9 @@ impl Service {
                 if found == Some(Connection::Connected) || found == reading.found {
                     reading.gauges.connection = found;
                 }
-                (reading.run, reading.found, reading.gauges.processes) = (run.id, found, processes.flatten());
+                reading.run = run.id;
+                reading.found = found;
+                reading.gauges.processes = processes.flatten();
                 reading.gauges.is_in_emergency =
                     is_in_emergency.flatten().or(reading.gauges.is_in_emergency).or(Some(false));
                 reading.gauges.lacks_port_rules = Some(lacks_port_rules);

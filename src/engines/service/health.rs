@@ -161,7 +161,8 @@ impl Service {
         if pause == Pause::Write {
             let free = self.free_bytes(pool)?;
             if free < SPARE_BYTES {
-                let (pool, need) = (quoted(pool), format_bytes(SPARE_BYTES));
+                let pool = quoted(pool);
+                let need = format_bytes(SPARE_BYTES);
                 let detail =
                     format!("paused: the pool is full; the server goes on once {pool} has {need} free");
                 return Err(Problem::new(ProblemCode::NoSpace, detail));
@@ -173,7 +174,8 @@ impl Service {
 
 /// A reboot brings back the MAC address of the start, which the filter may no longer pass.
 fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem> {
-    let (state, settings) = (guest.state(), PortFiles(&server_dir.folder).settings());
+    let state = guest.state();
+    let settings = PortFiles(&server_dir.folder).settings();
     match settings.and_then(|settings| Some(settings.nics.first()?.mac)) {
         Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => guest.set_mac(given),
         Some(_) | None => Ok(()),
@@ -188,7 +190,8 @@ fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) ->
     if !is_unplugged(server_dir, guest, &before) {
         return Ok(());
     }
-    let (noted, found) = (recorded_bridges(server_dir), guest.ports(&before)?);
+    let noted = recorded_bridges(server_dir);
+    let found = guest.ports(&before)?;
     let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
     let files = PortFiles(&server_dir.folder);
     let nics = files.settings().map(|settings| settings.nics).unwrap_or_default();

@@ -55,9 +55,11 @@ type Replies = Sender<(usize, Answer)>;
 
 impl Service {
     pub(super) fn check_health(self: &Arc<Self>, health_checks: Vec<HealthCheck>) -> Vec<(ServerId, HealthCheckResult)> {
-        let (deadline, runs) = (Instant::now() + REQUEST_TIMEOUT, self.runs.live());
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
+        let runs = self.runs.live();
         let mut replies = Vec::from_iter(health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)));
-        let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
+        let (sender, received) = mpsc::channel();
+        let mut by_sip = Vec::new();
         let mut nics = BTreeMap::new();
         for (number, HealthCheck { server, probe }) in health_checks.into_iter().enumerate() {
             let Some(run) = runs.get(&server) else { continue };

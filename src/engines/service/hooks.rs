@@ -102,7 +102,8 @@ impl Service {
         let called = format!("{path} {}", arguments.first().map_or("", String::as_str));
         let invocation = Invocation::new(&exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
         let (mut output, streams) = HookOutput::new(&invocation).failed_to("make a pipe")?;
-        let (hook, start) = (container.attach(&invocation, streams)?, Instant::now());
+        let hook = container.attach(&invocation, streams)?;
+        let start = Instant::now();
         let failure = |what: String, output: &HookOutput| {
             failed(format!("the {name} `{called}` {what}{}", output.keep(server_dir, &called)))
         };
@@ -152,7 +153,8 @@ impl HookOutput {
     /// Makes the pipe, and also returns the hook's streams: an empty input, and that pipe for both
     /// outputs.
     fn new(invocation: &Invocation) -> std::io::Result<(Self, Streams<'static>)> {
-        let ((empty_input, _), (reader, writer)) = (attach::pipe(invocation)?, attach::pipe(invocation)?);
+        let (empty_input, _) = attach::pipe(invocation)?;
+        let (reader, writer) = attach::pipe(invocation)?;
         rustix::io::ioctl_fionbio(&reader, true)?;
         let streams = Streams::Pipes([empty_input, writer.try_clone()?, writer]);
         Ok((Self { pipe: reader.into(), tail: Vec::new() }, streams))

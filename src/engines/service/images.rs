@@ -95,7 +95,8 @@ impl Service {
     }
 
     pub(super) fn export_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
-        let (store, context) = (self.pools.get(pool)?, CallContext::default());
+        let store = self.pools.get(pool)?;
+        let context = CallContext::default();
         if store.kind().engine() == EngineKind::Qemu {
             let mut file = io::BufReader::with_capacity(MAX_BODY, open_iso(store.as_ref(), image)?);
             session.accept()?;
@@ -108,7 +109,8 @@ impl Service {
 
     /// Receives an image. A second import of the same image waits for the first one.
     pub(super) fn import_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
-        let (store, context) = (self.pools.get(pool)?, CallContext::default());
+        let store = self.pools.get(pool)?;
+        let context = CallContext::default();
         session.accept()?;
         let lock = self.locks.take(image.snapshot().0, LockKind::Volume, &context)?;
         if has_image(store.as_ref(), image)? {
@@ -184,7 +186,8 @@ impl Service {
         context: &CallContext,
         fill: impl FnOnce(&Path) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let (store, (id, point)) = (self.pools.get(pool)?, image.snapshot());
+        let store = self.pools.get(pool)?;
+        let (id, point) = image.snapshot();
         // If a server had this id, removing the temporary volume would remove that server's volume.
         if store.volume(id)?.is_some() {
             return Err(invalid(format!("the pool has a volume with the id of the image {image}")));
@@ -209,7 +212,8 @@ impl Service {
 }
 
 fn open_iso(store: &dyn VolumeStore, image: ImageId) -> Result<File, Problem> {
-    let ((id, point), file) = (image.snapshot(), OnceCell::new());
+    let (id, point) = image.snapshot();
+    let file = OnceCell::new();
     store.read_snapshot(id, point, &|folder| {
         file.get_or_init(|| records::open_regular_file(&folder.join(ISO)).failed_to("read the ISO"));
         Ok(())

@@ -111,8 +111,8 @@ impl ExpiryTimes {
 
 impl Table {
     fn fenced_after(&self, change: &Change<'_>) -> BTreeMap<ServerId, FencedServer> {
-        let (mut fenced, renewed) =
-            (self.fenced.clone(), BTreeSet::from_iter(change.renewed.iter().map(|entry| entry.0)));
+        let mut fenced = self.fenced.clone();
+        let renewed = BTreeSet::from_iter(change.renewed.iter().map(|entry| entry.0));
         change.released.iter().chain(&renewed).for_each(|server| _ = fenced.remove(server));
         let is_kept = |server: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&server.server);
         fenced.extend(change.fenced.iter().filter(is_kept).map(|server| (server.server, server.clone())));
@@ -122,11 +122,14 @@ impl Table {
 
     fn apply(&mut self, change: &Change<'_>, now: Duration) -> Result<(), Problem> {
         if let Some(late) = change.sequence.filter(|sequence| *sequence < self.sequence) {
-            let (late, last) = (late.as_nanos(), self.sequence.as_nanos());
+            let late = late.as_nanos();
+            let last = self.sequence.as_nanos();
             let detail = format!("a later request has changed the leases (sequence {late} < {last})");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
-        let (mut leases, end, expiry) = (self.leases.clone(), change.end, change.expiry);
+        let mut leases = self.leases.clone();
+        let end = change.end;
+        let expiry = change.expiry;
         change.released.iter().for_each(|server| _ = leases.remove(server));
         for (server, seconds) in change.renewed {
             leases.insert(*server, Lease { end, grace: Duration::from_secs((*seconds).into()), expiry });
@@ -153,7 +156,8 @@ impl Table {
             && ways(&fenced) == ways(&self.fenced);
         self.revision += u64::from(!is_extension);
         self.fenced = fenced;
-        (self.leases, self.sequence) = (leases, change.sequence.unwrap_or(self.sequence));
+        self.leases = leases;
+        self.sequence = change.sequence.unwrap_or(self.sequence);
         Ok(())
     }
 }
@@ -188,10 +192,12 @@ impl Leases {
 
     /// Ends every lease in memory, and refuses the requests that were made before.
     pub(super) fn end_all(&self) {
-        let (mut table, now) = (held(&self.current), since_boot());
+        let mut table = held(&self.current);
+        let now = since_boot();
         table.leases.values_mut().for_each(|lease| lease.end = lease.end.min(now));
         table.fenced.clear();
-        (table.sequence, table.revision) = (now, table.revision + 1);
+        table.sequence = now;
+        table.revision = table.revision + 1;
     }
 
     /// Forgets the lease of a wiped server in memory if it has expired. A valid one is kept: it may
@@ -243,14 +249,16 @@ impl Leases {
     }
 
     pub(super) fn expired(&self) -> Vec<ServerId> {
-        let (table, now) = (held(&self.current), since_boot());
+        let table = held(&self.current);
+        let now = since_boot();
         table.leases.iter().filter(|(_, lease)| lease.end <= now).map(|(server, _)| *server).collect()
     }
 
     /// The servers that the watchdog must stop, each with what is left of its grace period. That
     /// period counts from the expiry, so that a late stop does not overlap a start elsewhere.
     pub(super) fn to_stop(&self) -> Vec<(ServerId, Duration)> {
-        let (table, now) = (held(&self.current), since_boot());
+        let table = held(&self.current);
+        let now = since_boot();
         let due = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Stop && lease.end <= now);
         due.map(|(server, lease)| (*server, (lease.end + lease.grace).saturating_sub(now))).collect()
     }
@@ -294,7 +302,8 @@ mod tests {
     const ONE: ServerId = ServerId::new([1; 16]);
 
     fn renewal(sequence: u64, end: u64) -> Change<'static> {
-        let (sequence, end) = (Some(Duration::from_secs(sequence)), Duration::from_secs(end));
+        let sequence = Some(Duration::from_secs(sequence));
+        let end = Duration::from_secs(end);
         Change {
             sequence,
             end,

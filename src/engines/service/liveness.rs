@@ -42,7 +42,9 @@ struct PoolCheck {
 
 impl Service {
     pub(super) fn liveness(&self) -> Liveness {
-        let (mut servers, pools, runs) = (self.runs.liveness(), self.pools.kinds(), self.runs.live());
+        let mut servers = self.runs.liveness();
+        let pools = self.pools.kinds();
+        let runs = self.runs.live();
         for liveness in &mut servers {
             liveness.gauges = runs.get(&liveness.server).map(|run| self.gauges_of(liveness.server, run)).unwrap_or_default();
             liveness.memory_kills =
@@ -67,7 +69,8 @@ impl Service {
     }
 
     pub(super) fn watch_runs(self: &Arc<Self>) {
-        let (mut next_check, mut next_search) = (Instant::now(), Instant::now() + SEARCH_INTERVAL);
+        let mut next_check = Instant::now();
+        let mut next_search = Instant::now() + SEARCH_INTERVAL;
         loop {
             self.runs.due().into_iter().for_each(|server| self.record_run(server));
             let now = Instant::now();
@@ -118,7 +121,8 @@ impl Service {
 
     /// Starts the checks that are due. Each has a thread, since a pool's disk may hang.
     fn check_pools(self: &Arc<Self>) {
-        let (pools, now) = (self.pools.kinds(), Instant::now());
+        let pools = self.pools.kinds();
+        let now = Instant::now();
         let mut checks = held(&self.pool_checks.0);
         checks.retain(|name, _| pools.iter().any(|(pool, _)| pool == name));
         for (pool, kind) in pools {
@@ -139,7 +143,8 @@ impl Service {
     /// Has the disks of a pool checked at once, after work on them.
     pub(super) fn check_disks_soon(&self, pool: &str) {
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
-            (check.next, check.next_for_disks) = (None, None);
+            check.next = None;
+            check.next_for_disks = None;
         }
     }
 
@@ -156,7 +161,8 @@ impl Service {
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
             check.flaws = disks.map_or(check.flaws.take(), |(flaws, _)| flaws);
             // A check that has failed says nothing new.
-            (check.fault, check.is_running) = (found.unwrap_or(check.fault), false);
+            check.fault = found.unwrap_or(check.fault);
+            check.is_running = false;
         }
         if let Some(maintenance_work) = maintenance_work.filter(|_| self.shutdown.allow_start().is_ok())
             && self.pools.do_maintenance(pool, maintenance_work)

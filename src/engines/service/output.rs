@@ -16,8 +16,8 @@ impl Service {
         let folder = self.server_dirs.of(server).folder;
         self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume on this host")))?;
         session.accept()?;
-        let (mut reader, mut out) =
-            (ConsoleReader::new(&folder), BufWriter::with_capacity(MAX_BODY, session));
+        let mut reader = ConsoleReader::new(&folder);
+        let mut out = BufWriter::with_capacity(MAX_BODY, session);
         let mut had_folder = false;
         loop {
             // A server that has never run has no folder yet, and a wipe removes the folder.

@@ -81,7 +81,8 @@ impl Service {
         free: u64,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let ((server, point), name) = (key, quoted(pool));
+        let (server, point) = key;
+        let name = quoted(pool);
         if !self.points(server, pool)?.contains(&point) {
             return Err(missing(format!(
                 "the pool {name} has no recovery point {point}; choose another one"
@@ -94,7 +95,8 @@ impl Service {
         };
         let need = copied.saturating_add(SPARE_BYTES);
         if free < need {
-            let (free, need) = (format_bytes(free), format_bytes(need));
+            let free = format_bytes(free);
+            let need = format_bytes(need);
             let detail =
                 format!("the pool {name} has {free} free, and about {need} are needed; make room in it");
             return Err(Problem::new(ProblemCode::NoSpace, detail));

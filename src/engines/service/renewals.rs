@@ -35,8 +35,9 @@ pub(super) struct Renewals {
 impl Service {
     pub(super) fn lease_from(self: &Arc<Self>, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
         let LeaseGrant { sequence, until_millis, renewed, released, revoked, fenced } = grant;
-        let (made, end, now) =
-            (Duration::from_nanos(*sequence), Duration::from_millis(*until_millis), since_boot());
+        let made = Duration::from_nanos(*sequence);
+        let end = Duration::from_millis(*until_millis);
+        let now = since_boot();
         if fenced.iter().map(|server| server.confirmed_at).chain([made]).any(|time| time > now) {
             let now = now.as_nanos();
             return Err(invalid(format!(
@@ -64,7 +65,8 @@ impl Service {
 
     /// Lets these servers run without a lease, until the next grant.
     pub(super) fn release_leases(self: &Arc<Self>, released: &[ServerId]) -> Result<(), Problem> {
-        let (now, expiry) = (since_boot(), Expiry::Stop);
+        let now = since_boot();
+        let expiry = Expiry::Stop;
         self.change_leases(&Change {
             sequence: None,
             end: now,

@@ -135,7 +135,8 @@ impl Service {
 
     /// Finds a backup, and refuses it if this pool cannot hold its kind of server.
     fn backup_for(&self, repository: &Repository<'_>, point: RecoveryPointId, pool: &str) -> Result<Backup, Problem> {
-        let (store, backup) = (self.pools.get(pool)?, repository.find(point)?);
+        let store = self.pools.get(pool)?;
+        let backup = repository.find(point)?;
         let need = match backup.stored.manifest.engine {
             engine if engine == store.kind().engine() => return Ok(backup),
             EngineKind::Lxc => "a container, which needs a pool of btrfs or ZFS",

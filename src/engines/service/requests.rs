@@ -48,7 +48,8 @@ impl Service {
         request: EngineRequest,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let (done, capabilities) = (|()| EngineResponse::Done, |()| EngineResponse::Capabilities(self.capabilities()));
+        let done = |()| EngineResponse::Done;
+        let capabilities = |()| EngineResponse::Capabilities(self.capabilities());
         let started = EngineResponse::Started;
         let called = EngineResponse::Called;
         let make_pool = |name: &str, kind, site: &_| self.pools.make(name, kind, site, context);
@@ -78,7 +79,8 @@ impl Service {
             EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
             EngineRequest::MakeVolume { epoch_token, pool, ref contents, password, ref setup } => {
-                let (cache, password) = (&self.server_dirs.directory.join(folder::CACHE), password.as_ref());
+                let cache = &self.server_dirs.directory.join(folder::CACHE);
+                let password = password.as_ref();
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
                 let draft = || self.make_draft(epoch_token.server, &pool, &source, context);
                 self.make_volume(epoch_token, &pool, &draft, &source, context)?;
@@ -160,7 +162,8 @@ impl Service {
     ) -> Result<(), Problem> {
         let server = epoch_token.server;
         // An unknown pool is refused before the fence records anything.
-        let (store, is_second) = (self.pools.get(pool)?, source.setup.is_second_volume);
+        let store = self.pools.get(pool)?;
+        let is_second = source.setup.is_second_volume;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let present = self.find_pool(server)?;
         let elsewhere = present.as_ref().filter(|_| !is_second).map(|(_, (_, folder))| folder.clone());
@@ -186,7 +189,8 @@ impl Service {
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (server, store) = (epoch_token.server, self.pools.get(pool)?);
+        let server = epoch_token.server;
+        let store = self.pools.get(pool)?;
         // If the draft failed because a finished volume exists, that volume must not be wiped
         // below.
         let is_own = draft.is_ok() || store.volume(server) == Ok(None);
@@ -254,7 +258,8 @@ impl Service {
     }
 
     pub(super) fn boot(&self, epoch_token: EpochToken, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
-        let (server_dir, store) = (self.server_dirs.of(epoch_token.server), self.store_for(definition)?);
+        let server_dir = self.server_dirs.of(epoch_token.server);
+        let store = self.store_for(definition)?;
         // Record how the last run has ended, before the start removes its log.
         self.runs.record(&server_dir);
         // Check the bridges first: a host retries while one is missing, and a store call is costly.

@@ -47,7 +47,8 @@ impl Service {
         draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (server, store) = (epoch_token.server, self.pools.get(pool)?);
+        let server = epoch_token.server;
+        let store = self.pools.get(pool)?;
         let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
         let _power = self.lock(epoch_token, LockKind::Power, context)?;
         // A pool that cannot be read would seem to have no volume.

@@ -67,7 +67,8 @@ impl Router {
 
     /// Stores and applies a routing, and returns what the host sees of it.
     pub(super) fn route(&self, routing: Routing) -> Result<RoutingReport, Problem> {
-        let (routing, mut outcome) = (Arc::new(routing), Ok(()));
+        let routing = Arc::new(routing);
+        let mut outcome = Ok(());
         if self.wanted().map_or(!routing.is_empty(), |known| known != routing) {
             *held(&self.wanted) = Some(Arc::clone(&routing));
             outcome = records::replace_without_sync(&self.path, &*routing);

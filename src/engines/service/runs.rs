@@ -149,7 +149,8 @@ impl Runs {
         for id in events.iter().map(|event| event.data.u64()) {
             for entry in held(&self.table).values_mut() {
                 if entry.live.take_if(|live| u64::from(live.id) == id).is_some() {
-                    (entry.ended, entry.is_due) = (Some(since_boot()), true);
+                    entry.ended = Some(since_boot());
+                    entry.is_due = true;
                 }
             }
         }
@@ -237,7 +238,8 @@ impl Runs {
                 Some(last_output) => entry.history.reboot(run, last_output),
                 None => entry.history.run = known.filter(|known| known.process == run.process).or(Some(run)),
             }
-            (entry.live, entry.ended) = (Some(live), None);
+            entry.live = Some(live);
+            entry.ended = None;
         });
         let once = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
         let mut watched = epoll::add(&self.ends, &pidfd, epoll::EventData::new_u64(id.into()), once)
@@ -253,8 +255,8 @@ impl Runs {
     }
 
     fn record_end(&self, server_dir: &ServerDir, run: Run) {
-        let (id, (ended, follower)) =
-            (run.process.0, self.edit(server_dir.server, |entry| (entry.ended.take(), entry.follower.take())));
+        let id = run.process.0;
+        let (ended, follower) = self.edit(server_dir.server, |entry| (entry.ended.take(), entry.follower.take()));
         let (mut cause, last_output) = match run.engine {
             EngineKind::Lxc => {
                 (lxc::log::cause_of_end(&server_dir.folder, id), console::last_lines(&server_dir.folder))
@@ -272,7 +274,9 @@ impl Runs {
             if !entry.is_stopping {
                 entry.history.end(ended, cause, last_output);
             }
-            (entry.history.run, entry.live, entry.ended) = (None, None, None);
+            entry.history.run = None;
+            entry.live = None;
+            entry.ended = None;
             std::mem::take(&mut entry.is_stopping)
         });
         if !is_asked_for {

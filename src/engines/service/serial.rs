@@ -31,7 +31,8 @@ pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Pro
     session.send(Frame::Errors(GREETING.to_vec())).failed_to("send the console's output")?;
     thread::scope(|scope| {
         let typing = thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
-        let (typing, mut part) = (typing.failed_to("start a thread")?, [0; 4_096]);
+        let typing = typing.failed_to("start a thread")?;
+        let mut part = [0; 4_096];
         loop {
             let count = match (&line.socket).read(&mut part) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock && !typing.is_finished() => continue,

@@ -140,7 +140,8 @@ impl Session {
         &self,
         work: impl FnOnce(&CallContext) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let (context, (done, is_done)) = (&CallContext::default(), mpsc::channel::<()>());
+        let context = &CallContext::default();
+        let (done, is_done) = mpsc::channel::<()>();
         let watch = move || {
             while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 if self.is_cut() {

@@ -70,7 +70,8 @@ impl Service {
 
     /// The caller holds the lock `Power`.
     fn attach(&self, wanted: &Attachment) -> Result<(), Problem> {
-        let (server, pool) = (wanted.epoch_token.server, self.pools.shared(&wanted.pool)?);
+        let server = wanted.epoch_token.server;
+        let pool = self.pools.shared(&wanted.pool)?;
         if !wanted.is_new {
             self.epochs.record_use(wanted.epoch_token, &image_pool(&wanted.pool, server))?;
         }
@@ -83,8 +84,8 @@ impl Service {
     /// Claims and connects the image of a server that is to start, if it has one.
     pub(super) fn attach_for_start(&self, epoch_token: EpochToken, definition: &RunConfig) -> Result<(), Problem> {
         let Some((pool, _)) = parts_of(&definition.pool) else { return Ok(()) };
-        let (engine, disk_bytes) =
-            (definition.engine, ServerOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes));
+        let engine = definition.engine;
+        let disk_bytes = ServerOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes);
         self.attach(&Attachment {
             epoch_token,
             pool: pool.to_owned(),
@@ -129,11 +130,13 @@ impl Service {
 
     /// A machine that has arrived live writes its variables outside its volume until it ends.
     fn keep_uefi_variables(&self, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
-        let (folder, has_ended) = (pool.arrival_folder(server), || guest(&self.server_dirs.of(server)).is_none());
+        let folder = pool.arrival_folder(server);
+        let has_ended = || guest(&self.server_dirs.of(server)).is_none();
         if !folder.exists() {
             return Ok(());
         }
-        let (has_ended, variables) = (has_ended(), files::read_or_empty(&folder.join(UEFI_VARIABLES))?);
+        let has_ended = has_ended();
+        let variables = files::read_or_empty(&folder.join(UEFI_VARIABLES))?;
         if let Some(file) = pool.store(server)?.volume(server)?.map(|volume| volume.join(UEFI_VARIABLES))
             && !variables.is_empty()
             && files::read_or_empty(&file)? != variables

@@ -75,7 +75,8 @@ impl Service {
             (_, StoreKind::Zfs) => QUIET_ZFS_INTERVAL,
             (_, StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => QUIET_BTRFS_INTERVAL,
         };
-        (round.next, round.has_failed) = (Some(Instant::now() + pause), changed.is_err());
+        round.next = Some(Instant::now() + pause);
+        round.has_failed = changed.is_err();
     }
 
     /// Returns whether a quota has changed. Only servers that were started here have a quota.

@@ -28,7 +28,8 @@ pub(super) struct Shutdown {
 
 impl Shutdown {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
-        let (path, boot) = (directory.join(FILE), boot_id()?);
+        let path = directory.join(FILE);
+        let boot = boot_id()?;
         let has_begun = fs::read_to_string(&path).is_ok_and(|noted| noted == boot) && is_system_stopping();
         if !has_begun {
             records::remove(&path).failed_to("remove the note of a shutdown")?;

@@ -74,7 +74,8 @@ impl Service {
 
 impl Relay {
     fn run(mut self, service: &Service, session: &Session) -> Result<(), Problem> {
-        let (mut next_scan, mut next_budget) = (Instant::now(), Instant::now());
+        let mut next_scan = Instant::now();
+        let mut next_budget = Instant::now();
         loop {
             let now = Instant::now();
             if next_scan <= now {

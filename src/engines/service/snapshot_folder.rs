@@ -52,8 +52,8 @@ impl Service {
         let store = self.pools.get(pool)?;
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
-        let (draft_id, folder) =
-            (id.unwrap_or(ServerId::new(random)), self.server_dirs.directory.join(RECORDS_FOLDER));
+        let draft_id = id.unwrap_or(ServerId::new(random));
+        let folder = self.server_dirs.directory.join(RECORDS_FOLDER);
         let record = folder.join(format!("{draft_id}.json"));
         fs::create_dir_all(&folder).failed_to("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;

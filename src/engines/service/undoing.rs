@@ -48,8 +48,8 @@ impl Service {
                 let hook = hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
                 Some((server, hook.or_else(|| agent::trouble(&server_dir))?))
             };
-            let (found, now) =
-                (BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble)), Instant::now());
+            let found = BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble));
+            let now = Instant::now();
             let mut known = held(&self.pending_undos.0);
             known.retain(|server, entry| found.get(server) == Some(&entry.trouble));
             for (server, trouble) in found {

@@ -71,7 +71,8 @@ impl Meters {
 
 impl Service {
     pub(super) fn inspect(self: &Arc<Self>, server: ServerId) -> Result<Usage, Problem> {
-        let (meter, start) = (self.meters.of(server), Instant::now());
+        let meter = self.meters.of(server);
+        let start = Instant::now();
         self.measure(
             &meter,
             |meter| &meter.load,
@@ -86,7 +87,8 @@ impl Service {
         wait_for(MEASUREMENT_TIMEOUT, || {
             is_fresh(held(&meter.load).measured) && is_fresh(held(&meter.size).measured)
         });
-        let (load, size) = (held(&meter.load), held(&meter.size));
+        let load = held(&meter.load);
+        let size = held(&meter.size);
         let stale = [load.measured, size.measured].into_iter().filter(|measured| !is_fresh(*measured));
         let volume = match size.value.clone() {
             Some(Err(problem)) if is_fresh(size.measured) => return Err(problem),
@@ -108,7 +110,8 @@ impl Service {
         if !size.as_ref().is_err_and(|problem| problem.code == ProblemCode::Missing) {
             let meter = self.meters.of(server);
             let mut gauge = held(&meter.size);
-            (gauge.value, gauge.measured) = (Some(size), Some(Instant::now()));
+            gauge.value = Some(size);
+            gauge.measured = Some(Instant::now());
         }
     }
 

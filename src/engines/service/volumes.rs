@@ -78,7 +78,8 @@ impl Service {
 
     /// Removes the volume that a move within this host has left. The server may have a later epoch.
     pub(super) fn drop_volume(&self, epoch_token: EpochToken, pool: &str, context: &CallContext) -> Result<(), Problem> {
-        let (server, _lock) = (epoch_token.server, self.locks.take(epoch_token.server, LockKind::Volume, context)?);
+        let server = epoch_token.server;
+        let _lock = self.locks.take(epoch_token.server, LockKind::Volume, context)?;
         let own = self.pools.name_for(pool, server);
         let Some(record) = self.epochs.admit_drop(epoch_token)? else { return Ok(()) };
         if record.pools().len() == 2 && record.pools().contains(&own) {
@@ -96,7 +97,8 @@ impl Service {
         context: &CallContext,
         give_up: impl FnOnce(Record) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (server, server_dir) = (epoch_token.server, self.server_dirs.of(epoch_token.server));
+        let server = epoch_token.server;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         let kill = || {
             self.runs.expect_end(server);
             guest(&server_dir).map_or(Ok(()), |guest| guest.kill())

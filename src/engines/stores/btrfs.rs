@@ -62,7 +62,8 @@ pub(crate) fn has_subvolumes(volume: &Path) -> bool {
 
 impl Btrfs {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
-        let (tree, quotas) = (Tree::open(home, records, delete)?, Quotas::new(home, records));
+        let tree = Tree::open(home, records, delete)?;
+        let quotas = Quotas::new(home, records);
         Ok(Self { tree, quotas, flushed_for: Mutex::default() })
     }
 
@@ -156,7 +157,8 @@ impl VolumeStore for Btrfs {
     fn finish_from_image(&self, server: ServerId) -> Result<PathBuf, Problem> {
         // A temporary snapshot flushes only this subvolume, while `syncfs` would flush the whole
         // pool.
-        let (key, context) = ((server, RecoveryPointId::default()), CallContext::default());
+        let key = (server, RecoveryPointId::default());
+        let context = CallContext::default();
         let _guard = self.inbox().locks().wait(key, &context)?;
         self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(server), path))?;
         self.tree.finish(server, |_| Ok(()))

@@ -72,11 +72,13 @@ impl Qcow2 {
     fn check_space(&self, disk: &Path, bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
         let copied = bytes.unwrap_or_else(|| data_bytes(disk, context));
         let pool = self.capacity()?;
-        let (need, free) = (copied.saturating_add(pool.reserve_bytes()), pool.free_bytes);
+        let need = copied.saturating_add(pool.reserve_bytes());
+        let free = pool.free_bytes;
         if need <= free {
             return Ok(());
         }
-        let (free, need) = (format_bytes(free), format_bytes(need));
+        let free = format_bytes(free);
+        let need = format_bytes(need);
         let detail = format!(
             "the pool has {free} free, and a snapshot of this disk needs about {need}; \
              make room in the pool"
@@ -92,7 +94,8 @@ impl Qcow2 {
         copy: CopyDisk<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (target, files) = (folder.join(RAW_DISK), folder.join(FILES_DIR));
+        let target = folder.join(RAW_DISK);
+        let files = folder.join(FILES_DIR);
         let admit = |bytes| self.check_space(disk, bytes, context);
         let mut earlier = Vec::from_iter(self.snapshots(server)?.into_iter().rev());
         // Each further round follows the removal of one of the earlier snapshots.
@@ -212,7 +215,9 @@ impl VolumeStore for Qcow2 {
         }
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         self.tree.with_staging_path((server, point), |folder| {
-            let (target, disk, guid) = (folder.join(FILES_DIR), volume.join(DISK), files::random()?);
+            let target = folder.join(FILES_DIR);
+            let disk = volume.join(DISK);
+            let guid = files::random()?;
             files::make_folder(&target)?;
             // An ISO never changes, so it is shared and not copied.
             if fs::symlink_metadata(volume.join(ISO)).is_ok_and(|found| found.is_file()) {
@@ -254,12 +259,14 @@ impl VolumeStore for Qcow2 {
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        let (folder, base) = (self.files(header.server, header.snapshot)?, self.base(header)?);
+        let folder = self.files(header.server, header.snapshot)?;
+        let base = self.base(header)?;
         stream::estimate(&folder, base.as_deref(), context).map_err(failed("read the snapshot"))
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
-        let (folder, base) = (self.files(header.server, header.snapshot)?, self.base(header)?);
+        let folder = self.files(header.server, header.snapshot)?;
+        let base = self.base(header)?;
         let mut out = BufWriter::with_capacity(CHUNK_BYTES, out);
         stream::write(&folder, base.as_deref(), &mut out, context).map_err(failed("read the snapshot"))
     }
@@ -270,7 +277,8 @@ impl VolumeStore for Qcow2 {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (key, base) = ((header.server, header.snapshot.point), self.base(header)?);
+        let key = (header.server, header.snapshot.point);
+        let base = self.base(header)?;
         self.tree.with_staging_path(key, |folder| {
             let target = folder.join(FILES_DIR);
             files::make_folder(&target)?;

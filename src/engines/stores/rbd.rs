@@ -181,7 +181,8 @@ impl SharedPool {
 
     /// Claims a server's images, and returns the clients that are fenced.
     pub fn fence(&self, EpochToken { server, epoch }: EpochToken) -> Result<Vec<String>, Problem> {
-        let (_lock, claims) = (self.lock(server)?, self.claims(server));
+        let _lock = self.lock(server)?;
+        let claims = self.claims(server);
         claims.fence_others(epoch, claims.claim(epoch)?)
     }
 
@@ -189,12 +190,12 @@ impl SharedPool {
     /// have written meanwhile. Without one, the image grows if it needs to.
     pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
         let Attachment { epoch_token: EpochToken { server, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
-        let (_lock, claims, device) = (self.lock(server)?, self.claims(server), self.device(server));
+        let _lock = self.lock(server)?;
+        let claims = self.claims(server);
+        let device = self.device(server);
         self.finish_removal(server)?;
-        let (bytes, stage) = (
-            BASE_BYTES + 2 * disk_bytes.min(MAX_DISK_BYTES).next_multiple_of(1 << 30),
-            if is_new { Stage::New } else { Stage::Used },
-        );
+        let bytes = BASE_BYTES + 2 * disk_bytes.min(MAX_DISK_BYTES).next_multiple_of(1 << 30);
+        let stage = if is_new { Stage::New } else { Stage::Used };
         let opened_in = self.record(server)?.map_or(epoch, |old| old.opened_in);
         let mut record = Record { epoch, opened_in, engine, bytes, is_restore_test, stage };
         self.save(server, record)?;
@@ -218,7 +219,8 @@ impl SharedPool {
 
     /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
     pub fn inherit(&self, wanted: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
-        let (server, _lock) = (wanted.epoch_token.server, self.lock(wanted.epoch_token.server)?);
+        let server = wanted.epoch_token.server;
+        let _lock = self.lock(wanted.epoch_token.server)?;
         if wanted.engine.is_none() && self.is_full() {
             return self.discard(wanted.epoch_token).map(|()| None);
         }
@@ -247,8 +249,8 @@ impl SharedPool {
 
     /// The caller holds the lock.
     fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
-        let (device, record) =
-            (self.device(server), self.record(server)?.filter(|other_record| other_record.stage != Stage::Removed));
+        let device = self.device(server);
+        let record = self.record(server)?.filter(|other_record| other_record.stage != Stage::Removed);
         let mut record =
             record.ok_or_else(|| failed(format!("the image of {server} is not attached to this host")))?;
         if device.mounted().is_none() {
@@ -278,8 +280,10 @@ impl SharedPool {
     }
 
     fn mount(&self, server: ServerId, Record { epoch, bytes, stage, .. }: Record) -> Result<(), Problem> {
-        let (claims, device) = (self.claims(server), self.device(server));
-        let (image, size) = (&device.image, self.ceph.size(&device.image)?);
+        let claims = self.claims(server);
+        let device = self.device(server);
+        let image = &device.image;
+        let size = self.ceph.size(&device.image)?;
         if size.is_none() && stage != Stage::New {
             return Err(failed(format!("Ceph's pool {} has no image {image}", self.ceph.access.pool)));
         }
@@ -326,7 +330,8 @@ impl SharedPool {
     }
 
     fn release(&self, server: ServerId) -> Result<(), Problem> {
-        let (claims, opened_in) = (self.claims(server), self.record(server)?.map(|record| record.opened_in));
+        let claims = self.claims(server);
+        let opened_in = self.record(server)?.map(|record| record.opened_in);
         let is_taken = claims.is_taken(&claims.read()?, opened_in.unwrap_or_default());
         self.disconnect(server, if is_taken { Duration::ZERO } else { FLUSH_TIMEOUT })?;
         [self.device(server).image, disk::name_of(server)].iter().try_for_each(|image| claims.forget_own(image))?;

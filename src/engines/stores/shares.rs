@@ -88,7 +88,8 @@ pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
 
 fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     let unwritten: u64 = claims.iter().map(|claim| claim.quota.unwritten_bytes).sum();
-    let (free, reserve) = (pool.free_bytes.saturating_sub(unwritten), pool.reserve_bytes());
+    let free = pool.free_bytes.saturating_sub(unwritten);
+    let reserve = pool.reserve_bytes();
     let full_margin = |claim: &Claim| margin.min(claim.wanted());
     let kept = |claim: &Claim| claim.quota.headroom().unwrap_or(margin).min(full_margin(claim));
     let mut shares: Vec<_> = claims.iter().map(|claim| (claim, 0)).collect();
@@ -100,11 +101,13 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     // do not count here: they came from headrooms, and the pool may have counted them already.
     divide(&mut shares, pool.free_bytes - pool.free_bytes.min(reserve) / 2, kept);
     // Cushions are filled up. The server that has used up its own comes last.
-    let (mut amount, mut waiting) = (left(&shares), Vec::from_iter(&mut shares));
+    let mut amount = left(&shares);
+    let mut waiting = Vec::from_iter(&mut shares);
     waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));
     for (claim, given) in waiting {
         let more = (full_margin(claim) - *given).min(amount);
-        (*given, amount) = (*given + more, amount - more);
+        *given = *given + more;
+        amount = amount - more;
     }
     // Servers with a disk of a fixed size were promised that size, so they get most of the rest.
     let rest = left(&shares) / 8 * 7;
@@ -120,7 +123,8 @@ fn divide(shares: &mut [(&Claim, u64)], mut amount: u64, most: impl Fn(&Claim) -
     // The share that can take least comes first, so that the others get what it leaves.
     for (others, (claim, given)) in waiting.into_iter().enumerate().rev() {
         let more = most(claim).saturating_sub(*given).min(amount / (others as u64 + 1));
-        (*given, amount) = (*given + more, amount - more);
+        *given = *given + more;
+        amount = amount - more;
     }
     amount
 }

@@ -150,7 +150,8 @@ impl Tree {
     pub(super) fn remove_point(&self, key: Key) -> Result<(), Problem> {
         let _guard = self.inbox.locks().cancel_holder_and_acquire(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
-        let (point, gone) = (self.point(key), self.point(key).with_extension(DROPPED_EXTENSION));
+        let point = self.point(key);
+        let gone = self.point(key).with_extension(DROPPED_EXTENSION);
         if point.exists() {
             (self.remove)(&gone)?;
             files::rename(&point, &gone)?;

@@ -124,7 +124,8 @@ fn numeric_properties<const N: usize>(dataset: &str, properties: [&str; N]) -> R
 
 impl Zfs {
     pub(super) fn open(root: &str, records: &Path) -> Result<Self, Problem> {
-        let (home, mounts) = (records.join("mount"), records.join("volumes"));
+        let home = records.join("mount");
+        let mounts = records.join("volumes");
         mount(root, &home)?;
         pool::tune_dataset(root);
         files::make_folder(&mounts)?;
@@ -262,10 +263,13 @@ impl Zfs {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<String, Problem> {
-        let (mut start, mut tries, mut refused) = (Vec::new(), 0, None);
+        let mut start = Vec::new();
+        let mut tries = 0;
+        let mut refused = None;
         loop {
             self.clean_up_locked(header.server);
-            let (mut can_repeat, mut offered) = (true, None);
+            let mut can_repeat = true;
+            let mut offered = None;
             let line = self.with_datasets(header.server, |family| {
                 self.receiving_dataset(header, family, refused.as_deref())
             });
@@ -360,8 +364,8 @@ impl Zfs {
     }
 
     fn create_draft_dataset(&self, server: ServerId, origin: Origin, context: &CallContext) -> Result<(), Problem> {
-        let (role, mountpoint) =
-            (format!("{ROLE}=draft"), format!("mountpoint={}", self.folder(server).display()));
+        let role = format!("{ROLE}=draft");
+        let mountpoint = format!("mountpoint={}", self.folder(server).display());
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
         let options = properties.map(|property| ["-o", property]);
         if let Origin::CopyOf(key) = origin {
@@ -510,8 +514,8 @@ impl VolumeStore for Zfs {
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let family = self.read_datasets(server)?;
         let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(server))?;
-        let ([referenced], free) =
-            (numeric_properties(&line.name, ["referenced"])?, self.capacity()?.free_bytes);
+        let [referenced] = numeric_properties(&line.name, ["referenced"])?;
+        let free = self.capacity()?.free_bytes;
         // Only OpenZFS knows what was written since the last snapshot.
         let is_alone = line.origin.is_none() && family.last_snapshot_of(&line.name).is_none();
         let written = || numeric_properties(&line.name, ["written"]).ok().map(|[written]| written);
@@ -644,8 +648,9 @@ fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
     let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
         return Err(bad_stream("it is not from `zfs send`, or has properties"));
     };
-    let (is_single, is_file_system, is_clone) =
-        (version & 3 == 1, kind_and_flags as u32 == 2, kind_and_flags >> 32 & 1 == 1);
+    let is_single = version & 3 == 1;
+    let is_file_system = kind_and_flags as u32 == 2;
+    let is_clone = kind_and_flags >> 32 & 1 == 1;
     if !is_single || !is_file_system || is_clone {
         return Err(bad_stream("it does not hold exactly one snapshot"));
     }

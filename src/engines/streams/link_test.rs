@@ -75,7 +75,8 @@ pub(super) async fn acknowledge_test_data(
     input: &mut (impl AsyncRead + Unpin),
     output: &mut (impl AsyncWrite + Unpin),
 ) -> io::Result<()> {
-    let (mut bytes, mut offset) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut offset = 0;
     while Message::Ack(offset).write(output).await.is_ok() && offset < TEST_DATA_BYTES {
         match frame::read(input, &mut bytes).await {
             Ok(None) => offset += (bytes.len() - HEAD_BYTES) as u64,

@@ -98,7 +98,8 @@ where
         };
         let Admission { request, limit, priority } = admit(offered).await?;
         let mut service = local::open(&client.with_priority(priority), Side::Target, &request).await?;
-        let ((from_service, to_service), base) = (service.split(), OnceLock::new());
+        let (from_service, to_service) = service.split();
+        let base = OnceLock::new();
         let bytes = tokio::select! {
             biased;
             result = forward_to_source(from_service, &mut output, &watchdog, limit) => result,
@@ -128,7 +129,8 @@ async fn forward_to_source(
     watchdog: &Watchdog,
     limit: Option<(u64, Problem)>,
 ) -> Result<u64, Problem> {
-    let (mut bytes, mut length) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut length = 0;
     loop {
         let message = frame::read(&mut service, &mut bytes).await.map_err(local::unreachable)?;
         if let Some(Message::Ack(offset)) = message {

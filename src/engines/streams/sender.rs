@@ -168,7 +168,8 @@ impl Sender<'_> {
         mut service: ReadHalf<'_>,
         mut target: impl AsyncWrite + Unpin,
     ) -> Problem {
-        let (mut bytes, mut due) = (Vec::new(), Instant::now());
+        let mut bytes = Vec::new();
+        let mut due = Instant::now();
         loop {
             let message =
                 match self.meter.measure_wait(Wait::Starved, frame::read(&mut service, &mut bytes)).await {

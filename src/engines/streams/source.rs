@@ -25,7 +25,8 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
 }
 
 fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
-    let (server, point) = (part.request.epoch_token.server, part.request.point);
+    let server = part.request.epoch_token.server;
+    let point = part.request.point;
     let snapshot =
         part.store.snapshots(server).map_err(io::Error::other)?.into_iter().find(|other_snapshot| other_snapshot.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
@@ -34,7 +35,8 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
     if kind != part.store.kind() {
-        let (own, pool) = (part.store.kind().name(), &part.request.to_pool);
+        let own = part.store.kind().name();
+        let pool = &part.request.to_pool;
         return refuse(format!(
             "a snapshot of {own} cannot go into pool {pool}, which is of {}",
             kind.name()
@@ -63,11 +65,12 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
         if base.is_none() || !fallback::is_store_failure(&problem) {
             return Err(problem);
         }
-        (header.base, fallback) = (None, Some(fallback::reason(&problem)));
+        header.base = None;
+        fallback = Some(fallback::reason(&problem));
         part.store.rough_estimate(&header, part.context)
     });
-    let (base, estimate) =
-        (header.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
+    let base = header.base.map(|base| (base.point, base.guid));
+    let estimate = estimate.map_err(io::Error::other)?;
     let fallback = fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(server, point)));
     Ok((header, Plan { guid: snapshot.guid, base, fallback, estimate }))
 }

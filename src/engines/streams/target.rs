@@ -30,7 +30,8 @@ const FAST_BYTES_A_SECOND: u64 = 150_000_000;
 const MAX_UNSPOOLED_BYTES: u64 = 16 << 20;
 
 pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
-    let (server, point) = (part.request.epoch_token.server, part.request.point);
+    let server = part.request.epoch_token.server;
+    let point = part.request.point;
     let _guard = part
         .store
         .inbox()
@@ -81,7 +82,8 @@ fn receive_stream(
     let spare = spare_bytes(pool, plan.estimate, part.options.promised_bytes).map_err(io::Error::other)?;
     let pool = Capacity { free_bytes: pool.free_bytes.saturating_sub(part.options.promised_bytes), ..pool };
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
-    let (mut hasher, mut chunk) = (blake3::Hasher::new(), vec![0; CHUNK_BYTES]);
+    let mut hasher = blake3::Hasher::new();
+    let mut chunk = vec![0; CHUNK_BYTES];
     while let count @ 1.. = spool.read(&mut chunk)? {
         hasher.update(chunk.split_at(count).0);
         part.context.check().map_err(io::Error::other)?;
@@ -199,7 +201,8 @@ impl IncomingStream<'_> {
         if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_INTERVAL <= at.elapsed()) {
             self.ack()?;
         }
-        let (asked, frame) = (Instant::now(), self.part.line.read(&mut self.chunk)?);
+        let asked = Instant::now();
+        let frame = self.part.line.read(&mut self.chunk)?;
         self.fetched = (self.fetched.0 + self.chunk.len() as u64, self.fetched.1 + asked.elapsed());
         if is_fast(self.fetched) {
             self.to_spool = 0;

@@ -66,7 +66,8 @@ impl GuestFiles {
 
     /// Describes a descriptor that was opened with `O_PATH` inside the container.
     pub(crate) fn describe(&self, handle: File) -> io::Result<Found> {
-        let (kind, metadata) = (fstatfs(&handle)?.f_type as u32, handle.metadata()?);
+        let kind = fstatfs(&handle)?.f_type as u32;
+        let metadata = handle.metadata()?;
         let storage = if MEMORY_FILE_SYSTEMS.contains(&kind) {
             Storage::Memory
         } else if kind == BTRFS || metadata.dev() == self.volume_device {

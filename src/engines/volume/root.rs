@@ -69,7 +69,8 @@ impl Root {
     }
 
     pub(crate) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
-        let (path, flags) = (Path::new("./").join(path), flags | OFlags::PATH | OFlags::CLOEXEC);
+        let path = Path::new("./").join(path);
+        let flags = flags | OFlags::PATH | OFlags::CLOEXEC;
         let inside = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
         let mut lookups = (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), inside));
         Ok(lookups.find(|found| !matches!(found, Err(Errno::AGAIN))).unwrap_or(Err(Errno::AGAIN))?)
@@ -81,7 +82,8 @@ impl Root {
         if let Ok(found) = self.find(path, OFlags::DIRECTORY) {
             return Ok(found);
         }
-        let (mut walked, mut folder) = (PathBuf::new(), self.0.try_clone()?);
+        let mut walked = PathBuf::new();
+        let mut folder = self.0.try_clone()?;
         for part in path {
             walked.push(part);
             folder = match self.find(&walked, OFlags::DIRECTORY) {
@@ -109,8 +111,8 @@ impl Root {
     /// Whether a folder's path leads through a link, and then to more than so many levels. In that
     /// case the folder is made if needed.
     pub(crate) fn is_deeper_through_links(&self, path: &Path, levels: usize) -> io::Result<bool> {
-        let (flags, plain) =
-            (OFlags::PATH | OFlags::CLOEXEC, ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS);
+        let flags = OFlags::PATH | OFlags::CLOEXEC;
+        let plain = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
         if !matches!(
             openat2(&self.0, Path::new("./").join(path), flags, Mode::empty(), plain),
             Err(Errno::LOOP)
@@ -118,7 +120,8 @@ impl Root {
             return Ok(false);
         }
         let identity = |folder: &OwnedFd| rustix::fs::fstat(folder).map(|found| (found.st_dev, found.st_ino));
-        let (top, mut folder) = (identity(&self.0)?, self.folder(path)?);
+        let top = identity(&self.0)?;
+        let mut folder = self.folder(path)?;
         for _ in 0..levels {
             if identity(&folder)? == top {
                 return Ok(false);

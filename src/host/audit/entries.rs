@@ -39,7 +39,8 @@ impl Entries {
         event: Event,
         seals: &[String],
     ) -> Result<(), &'static str> {
-        let (index, accepted_at) = (LogIndex::new(line.index), Timestamp::from_nanos(line.accepted_nanos));
+        let index = LogIndex::new(line.index);
+        let accepted_at = Timestamp::from_nanos(line.accepted_nanos);
         if self.open.as_ref().is_some_and(|(open, _)| *open != index) {
             self.finish()?;
         }

@@ -115,7 +115,8 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         mut fill: impl FnMut(&mut Self, &Seal) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let Self { log, summary, wanted, .. } = *self;
-        let (cluster, class) = (log.cluster.to_string(), class_name(wanted.class).to_owned());
+        let cluster = log.cluster.to_string();
+        let class = class_name(wanted.class).to_owned();
         self.line(&Line::Export {
             format,
             cluster,
@@ -124,7 +125,8 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
             until: wanted.until.get(),
         })?;
         for seal in log.seals() {
-            let (chapter, bytes) = (seal.chapter.get(), hex(&seal.encode()));
+            let chapter = seal.chapter.get();
+            let bytes = hex(&seal.encode());
             self.line(&Line::Seal { chapter, hash: hex(&seal.hash()), bytes })?;
             self.totals.chapters += 1;
             self.totals.sealed = seal.last.index;

@@ -30,7 +30,8 @@ pub struct LogSummary {
 impl LogSummary {
     /// Reads the log.
     pub fn of<D: Disk>(log: &StoredLog<'_, D>) -> anyhow::Result<Self> {
-        let (mut summary, mut views) = (Self::default(), ReadModels::default());
+        let mut summary = Self::default();
+        let mut views = ReadModels::default();
         let is_needed = |kind| {
             matches!(
                 kind,

@@ -98,7 +98,9 @@ fn the_control_export_lists_automatic_blocks_without_proof_until_they_are_erased
 fn another_cluster_continues_only_after_a_forced_recovery() {
     let other = ClusterId::new([8; 16]);
     let ordered = |previous| {
-        let (members, last, by) = (vec![HOST], LogIndex::new(6), Actor::System);
+        let members = vec![HOST];
+        let last = LogIndex::new(6);
+        let by = Actor::System;
         Event::Membership(MembershipEvent::ClusterForced(ClusterForced {
             host: HOST,
             previous,
@@ -169,7 +171,8 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
         seals.push(chapter::build(&disk, Path::new(DATA), &plan, part).unwrap());
     }
     let key = WitnessKey::from_seed(&[3; 32]).unwrap();
-    let (chapter, seal) = (ChapterNumber::new(1), seals[0].hash());
+    let chapter = ChapterNumber::new(1);
+    let seal = seals[0].hash();
     let said = [
         Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced { host: HOST, key: key.public() })),
         Event::Chapter(ChapterEvent::Sealed(ChapterSealed { chapter, seal })),

@@ -257,8 +257,10 @@ impl<'a> Reader<'a> {
             }
             _ => return Err("a newer version of Palisade wrote it; verify it with that version"),
         }
-        (self.wanted, self.verified.range) = (Some(wanted), (from.get(), until.get()));
-        (self.verified.cluster, self.verified.class) = (cluster, class);
+        self.wanted = Some(wanted);
+        self.verified.range = (from.get(), until.get());
+        self.verified.cluster = cluster;
+        self.verified.class = class;
         Ok(())
     }
 
@@ -276,8 +278,11 @@ impl<'a> Reader<'a> {
         self.verified.earlier.extend(self.passed.iter().map(ToString::to_string));
         self.verified.chapters += 1;
         self.verified.seals.push(hash.to_owned());
-        (self.verified.sealed, self.verified.sealed_at) = (seal.last.index.get(), seal.last_accepted);
-        (self.seal, self.is_erased, self.last) = (Some(seal), false, None);
+        self.verified.sealed = seal.last.index.get();
+        self.verified.sealed_at = seal.last_accepted;
+        self.seal = Some(seal);
+        self.is_erased = false;
+        self.last = None;
         self.trees.values_mut().for_each(|tree| *tree = Tree::default());
         Ok(())
     }

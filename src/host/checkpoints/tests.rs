@@ -39,7 +39,8 @@ fn same(one: &Folded, other: &Folded) -> bool {
 #[test]
 fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
     let data = Scratch::new("replaced");
-    let (long, short) = (folded(20_000), folded(3));
+    let long = folded(20_000);
+    let short = folded(3);
     for state in [&long, &short] {
         let (mut checkpoints, _) = Checkpoints::open(&data.0);
         checkpoints.save(state).expect("it is written");
@@ -173,7 +174,8 @@ fn most_attacks_are_written_once_and_read_again() {
     checkpoints.save(&folded).expect("it is written");
     let files = part_files(&data.0);
     let written = |file: &PathBuf| fs::metadata(file).and_then(|file| file.modified()).expect("a file");
-    let (first, at) = (files.first().expect("a part"), files.first().map(written));
+    let first = files.first().expect("a part");
+    let at = files.first().map(written);
     see_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
     assert_eq!((part_files(&data.0).len(), Some(written(first))), (2, at));

@@ -288,7 +288,8 @@ impl NewDataDirectory<'_> {
     /// Appends the record of the recovery and each change of members, so that a replay has the same
     /// members.
     fn append_recovery(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<LogIndex> {
-        let (WalIdentity { cluster, host, .. }, last) = (self.identity.0, found.last.index);
+        let WalIdentity { cluster, host, .. } = self.identity.0;
+        let last = found.last.index;
         let term = Term::new(found.hard_state.term.max(found.last.term).get().saturating_add(1));
         let others = self.others();
         let mut members: Vec<HostId> = others.iter().copied().chain([host]).collect();
@@ -337,11 +338,13 @@ impl NewDataDirectory<'_> {
         let (before, after) = self.identity;
         let open = |data, identity| {
             let given_upto = OriginSequence::default();
-            let (options, limits) = (SpoolOptions::default(), SpaceLimits::NONE);
+            let options = SpoolOptions::default();
+            let limits = SpaceLimits::NONE;
             let setup = SpoolSetup { identity, options, given_upto, limits, stamps: replayed::stamps() };
             Spool::open(Arc::new(StdDisk), data, setup).map(|(spool, _)| spool)
         };
-        let (old, mut new) = (open(self.old, before)?, open(self.data, after)?);
+        let old = open(self.old, before)?;
+        let mut new = open(self.data, after)?;
         let taken = self.replayed.model.acknowledged(before.host, before.incarnation);
         let mut records: Vec<SpoolRecord> = Vec::new();
         for item in old.pending(taken.next()) {
@@ -360,7 +363,8 @@ impl NewDataDirectory<'_> {
     }
 
     fn copy_own(&self, name: &str) -> anyhow::Result<()> {
-        let (from, to) = (self.old.join(name), self.data.join(name));
+        let from = self.old.join(name);
+        let to = self.data.join(name);
         if !from.exists() {
             return Ok(());
         }

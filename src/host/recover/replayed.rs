@@ -44,10 +44,8 @@ impl ReplayedLog {
                 (LogIndex::default(), founders.map(|(_, founders)| founders).unwrap_or_default())
             }
         };
-        let (last, advice) = (
-            log.last().index,
-            "read the log; if another host has the damaged part, start this host to repair it",
-        );
+        let last = log.last().index;
+        let advice = "read the log; if another host has the damaged part, start this host to repair it";
         let mut folded = state::ahead_of(&history, &Folded::default(), last, &[]).unwrap_or_default();
         let mut result = state::fold(&history, &mut folded, last, &mut |_| {});
         let mut attacks_lost_upto = None;

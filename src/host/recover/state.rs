@@ -52,7 +52,8 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         return Err(refused("this host has never run: start it once, and stop it again".to_owned()));
     }
     let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
-    let (host, cluster) = (config.host, config.cluster.id);
+    let host = config.host;
+    let cluster = config.cluster.id;
     let identity = WalIdentity { cluster, host, incarnation };
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity))?;
     let ReplayedLog { mut model, members, .. } = ReplayedLog::fold(&config.data, &wal.reader())?;
@@ -60,7 +61,8 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let left_out = adapt_to_host(&mut state.events, config, &model).map_err(refused)?;
     store_beside_log(config, &state)?;
 
-    let (previous, saved_at) = (state.cluster, state.saved_at);
+    let previous = state.cluster;
+    let saved_at = state.saved_at;
     let (lists, others): (Vec<_>, Vec<_>) =
         state.events.into_iter().partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
     let (records, others): (Vec<_>, Vec<_>) =
@@ -144,7 +146,8 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
 /// Fits the events to this host. Returns the jobs that are left out, each with its site.
 fn adapt_to_host(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
     let pools = model.compute().host(config.host).map_or(&[][..], |host| &host.capabilities.pools);
-    let (mut left_out, mut homeless) = (Vec::new(), None);
+    let mut left_out = Vec::new();
+    let mut homeless = None;
     events.retain_mut(|recorded| match state::fit(&mut recorded.event, config.host, pools) {
         Ok(()) => true,
         Err(unfit) => {

@@ -130,7 +130,8 @@ mod tests {
             salt: Salt::default(),
             event: OverbookingSet { memory_percent }.into(),
         };
-        let (keys, files) = (vec![(SecretId::new([1; 16]), [2; 32])], vec![b"countries".to_vec()]);
+        let keys = vec![(SecretId::new([1; 16]), [2; 32])];
+        let files = vec![b"countries".to_vec()];
         State {
             cluster: ClusterId::new([3; 16]),
             saved_at,

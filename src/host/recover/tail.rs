@@ -59,7 +59,8 @@ pub fn must_finish(data: &Path) -> bool {
 /// if other hosts may have the damaged entries.
 pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, RecoverError> {
     let view = LogView::open(&StdDisk, data)?;
-    let (identity, members) = (view.identity(), view.conf_state().clone());
+    let identity = view.identity();
+    let members = view.conf_state().clone();
     drop(view);
     if others == Others::Count && members != ConfState::new([identity.host], []) {
         let members = members.voters.len() + members.learners.len();
@@ -81,7 +82,8 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         None => cut_before(data)?,
     };
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
-    let (kept, host) = (found.last.index, identity.host);
+    let kept = found.last.index;
+    let host = identity.host;
     for header in node::state::headers((&StdDisk, data)).into_iter().filter(|header| kept < header.last) {
         log_format::state::remove(&StdDisk, data, header.name)?;
     }

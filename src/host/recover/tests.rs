@@ -146,13 +146,15 @@ impl Drop for Stopped {
 }
 
 fn fill(config: &Config) {
-    let (host, data) = (config.host, &config.data);
+    let host = config.host;
+    let data = &config.data;
     let setup = replayed::setup(identity(config));
     let mut wal = Wal::create(Arc::new(StdDisk), data, setup, config.cluster.first_members()).unwrap();
     let mut after = log_format::time::Timestamp::ZERO;
     for index in 1..=LAST {
         let cut = |chapter, last| {
-            let (chapter, last) = (ChapterNumber::new(chapter), LogIndex::new(last));
+            let chapter = ChapterNumber::new(chapter);
+            let last = LogIndex::new(last);
             Event::Chapter(ChapterEvent::Cut(ChapterCut { chapter, last }))
         };
         let event = match index {
@@ -166,7 +168,9 @@ fn fill(config: &Config) {
         append(&mut wal, entry, index);
         if index == 2 {
             let history = log_format::history::History::new(Arc::new(StdDisk), data, wal.reader());
-            let (chapter, first, last) = (ChapterNumber::new(1), LogIndex::new(1), LogIndex::new(2));
+            let chapter = ChapterNumber::new(1);
+            let first = LogIndex::new(1);
+            let last = LogIndex::new(2);
             let order = SealOrder { chapter, first, last, previous: None };
             seal::seal(&StdDisk, data, (OLD, &history), &order, &mut || {}).unwrap();
             wal.leave_behind(LogIndex::new(2)).unwrap();

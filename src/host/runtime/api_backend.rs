@@ -244,7 +244,8 @@ impl Reads for ApiBackend {
     }
 
     fn machine(&self) -> BoxFuture<'_, MachineView> {
-        let (machine, sip_ports) = (self.machine.clone(), self.views().settings.current().sip_ports.clone());
+        let machine = self.machine.clone();
+        let sip_ports = self.views().settings.current().sip_ports.clone();
         let survey = Arc::clone(&self.survey);
         async move {
             let inspect = move || machine.inspect(&sip_ports, |sockets| survey.programs(&sockets));

@@ -40,7 +40,8 @@ struct Searches {
 
 impl AuditReader {
     pub(crate) fn new(host: Arc<HostHandle>) -> Self {
-        let (history, proofs) = (Arc::new(host.history()), Arc::new(Semaphore::new(PROOFS)));
+        let history = Arc::new(host.history());
+        let proofs = Arc::new(Semaphore::new(PROOFS));
         Self { host, history, searches: Arc::default(), proofs }
     }
 
@@ -53,7 +54,8 @@ impl AuditReader {
 impl AuditLog for AuditReader {
     fn records(&self, query: Query) -> BoxFuture<'_, Result<Found, PastError>> {
         async move {
-            let (own, mut searches) = (self.clone(), Arc::clone(&self.searches).lock_owned().await);
+            let own = self.clone();
+            let mut searches = Arc::clone(&self.searches).lock_owned().await;
             let found = spawn_blocking(move || {
                 let log = own.log()?;
                 let hosts = own.host.views().hosts.clone();
@@ -69,7 +71,8 @@ impl AuditLog for AuditReader {
 
     fn proof(&self, query: Query) -> Result<ChunkStream, PastError> {
         let permit = Arc::clone(&self.proofs).try_acquire_owned().map_err(|_| PastError::Busy)?;
-        let (own, (sender, chunks)) = (self.clone(), mpsc::channel(1));
+        let own = self.clone();
+        let (sender, chunks) = mpsc::channel(1);
         spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(CHUNK, Sink(&sender));
             let written = own.log().and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));

@@ -54,7 +54,8 @@ impl Clocks {
     /// The earlier and the later of wall clock and system's clock. One of them may be wrong, so a
     /// new certificate must be valid at both.
     pub(crate) fn between(&self) -> (Timestamp, Timestamp) {
-        let (system, followed) = (self.system(), self.now().wall);
+        let system = self.system();
+        let followed = self.now().wall;
         (system.min(followed), system.max(followed))
     }
 

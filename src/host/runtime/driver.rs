@@ -65,7 +65,8 @@ pub(crate) fn start(
     inbox: Receiver,
     sinks: OutputSinks,
 ) -> std::io::Result<JoinHandle<Result<(), HaltReason>>> {
-    let (tick, applied) = (TICK, node.applied());
+    let tick = TICK;
+    let applied = node.applied();
     let next_tick = sinks.host.clocks.now().monotonic + tick;
     let driver = Driver {
         node,
@@ -122,7 +123,8 @@ impl Driver {
     /// Hands out the turn's outcomes. Several go through one task: from this thread, each of them
     /// would wake a worker, which answers one request and sleeps again.
     fn reply(&mut self) {
-        let (replies, host) = (std::mem::take(&mut self.replies), Arc::clone(&self.sinks.host));
+        let replies = std::mem::take(&mut self.replies);
+        let host = Arc::clone(&self.sinks.host);
         let is_group = 1 < replies.len();
         let deliver = move || {
             for (ticket, outcome) in replies {

@@ -93,7 +93,8 @@ impl CertificateFiles {
 
     /// Ends a replacement that a crash interrupted.
     pub(crate) fn finish_replacement(&self) -> anyhow::Result<()> {
-        let (new_key, new_certificate) = (fresh(&self.key), fresh(&self.certificate));
+        let new_key = fresh(&self.key);
+        let new_certificate = fresh(&self.certificate);
         if new_key.exists() {
             // The certificate goes first: alone it would look like the rest of a finished
             // replacement.

@@ -141,7 +141,8 @@ impl Receiver {
     pub(crate) fn take(&self, within: Duration, commands: Commands, most: usize) -> Vec<Message> {
         let mut queue = self.0.lock();
         if queue.messages.is_empty() && !queue.is_woken && !within.is_zero() {
-            (queue.is_awaited, queue.commands) = (true, commands);
+            queue.is_awaited = true;
+            queue.commands = commands;
             let asleep = |queue: &mut Queue| queue.is_awaited;
             let woken = self.0.filled.wait_timeout_while(queue, within, asleep);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
@@ -250,9 +251,11 @@ mod tests {
         for commands in [Commands::Wake, Commands::Wait] {
             let (inbox, receiver) = Inbox::new();
             let mut queue = inbox.0.lock();
-            (queue.is_awaited, queue.commands) = (true, commands);
+            queue.is_awaited = true;
+            queue.commands = commands;
             drop(queue);
-            let (ticket, id) = (Ticket::new(1), CommandId::new([1; 16]));
+            let ticket = Ticket::new(1);
+            let id = CommandId::new([1; 16]);
             inbox
                 .offer(Input::Submit { ticket, id, by: Caller::SYSTEM, body: CommandBody::ExpireBlocks })
                 .unwrap();

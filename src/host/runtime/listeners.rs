@@ -46,7 +46,8 @@ fn await_address(key: &'static str, address: SocketAddr, timeout: Duration) -> a
     if has_address(address) {
         return Ok(());
     }
-    let (started, ip) = (Instant::now(), address.ip());
+    let started = Instant::now();
+    let ip = address.ip();
     tracing::warn!(address = %ip, key,
         "this machine does not have the address yet; waiting for it. Bring it up, or correct the key");
     supervisor::status(&format!("waiting for the address {ip} ({key})"));

@@ -177,7 +177,8 @@ mod tests {
 
     #[test]
     fn this_test_finds_its_own_sockets() {
-        let (udp, tcp) = (UdpSocket::bind("127.0.0.1:0").unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
+        let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
         let ports = [udp.local_addr().unwrap().port(), tcp.local_addr().unwrap().port()];
         let sip_ports = ports.map(|port| PortRange { first: port, last: port });
         let machine = Machine { watched: vec!["any".to_owned()], ports: Vec::new() };

@@ -48,7 +48,8 @@ impl MonitoringCounters {
     pub(crate) fn note_verdict(&self, rule: Rule, now: Now) {
         let mut rules = lock(&self.rules);
         let (count, last) = rules.entry(rule).or_default();
-        (*count, *last) = (count.saturating_add(1), now.monotonic);
+        *count = count.saturating_add(1);
+        *last = now.monotonic;
     }
 
     /// Replaces the fill levels of a sensor's tables.
@@ -109,7 +110,8 @@ fn sum_by_name(sensors: impl Iterator<Item = Tables>) -> Vec<TableCounters> {
     let mut sums: BTreeMap<String, (usize, usize)> = BTreeMap::new();
     for (name, Fill { held, capacity }) in sensors.flatten() {
         let (all_held, all_capacity) = sums.entry(name).or_default();
-        (*all_held, *all_capacity) = (all_held.saturating_add(held), all_capacity.saturating_add(capacity));
+        *all_held = all_held.saturating_add(held);
+        *all_capacity = all_capacity.saturating_add(capacity);
     }
     let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
     let sums = sums.into_iter();

@@ -186,11 +186,13 @@ fn restore_state(
     clocks: &Clocks,
 ) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
-    let (ahead, commit) = (folded.farthest(), node.consensus().commit);
+    let ahead = folded.farthest();
+    let commit = node.consensus().commit;
     refuse_lost_end(&config.data, ahead, log.last().index)?;
     if commit < ahead {
         tracing::warn!(%ahead, %commit, "checkpoints are ahead of the committed log; starting without them");
-        (checkpoints, folded) = (checkpoints.cleared(), Folded::default());
+        checkpoints = checkpoints.cleared();
+        folded = Folded::default();
     }
     let saved = [folded.model.applied(), folded.views.applied()];
     let history = history(&config.data, log);
@@ -211,10 +213,12 @@ fn fold_and_save(
     origin: Origin,
     clocks: &Clocks,
 ) -> anyhow::Result<fold::FoldSummary> {
-    let (from, now) = (folded.applied(), || clocks.now().monotonic);
+    let from = folded.applied();
+    let now = || clocks.now().monotonic;
     tracing::info!(saved = %from, %commit, "folding the log from its checkpoint or saved state");
-    let (mut progress, mut next_report, mut save_at) =
-        (Progress::default(), now() + PROGRESS_INTERVAL, now() + SAVE_AFTER.0);
+    let mut progress = Progress::default();
+    let mut next_report = now() + PROGRESS_INTERVAL;
+    let mut save_at = now() + SAVE_AFTER.0;
     let mut report = |index: LogIndex| {
         let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
         progress.note(now(), format_args!("reading the log: entry {index} of {commit}, {percent} %"));

@@ -198,7 +198,8 @@ impl SelfTest {
         let (tester, client) = self.first_of(testers).await?;
         self.report().tester = Some(tester);
         let token = system::random()?;
-        let (devices, ports) = (self.devices.clone(), watched(&sip_ports, &candidates));
+        let devices = self.devices.clone();
+        let ports = watched(&sip_ports, &candidates);
         let workers = Arc::clone(&self.workers);
         let watch =
             tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token)).await?;
@@ -231,7 +232,8 @@ impl SelfTest {
     /// Records a system's result in the log and in the report.
     async fn record(&self, tester: HostId, tested: TestedSystem) {
         if let Some(outcome) = tested.outcome {
-            let (host, system) = (self.host.identity.host, tested.system);
+            let host = self.host.identity.host;
+            let system = tested.system;
             let detail = Text::new(tested.detail.as_bytes());
             let fact = ProtectionTested { host, tester, system, outcome, detail };
             match system::random().map(CommandId::new) {
@@ -252,8 +254,10 @@ impl SelfTest {
         let is_fresh = |passed| now.since(passed) < REMEMBERED_FOR;
         let passed = tests.filter(|(_, test)| test.passed.is_some_and(is_fresh)).map(|(system, _)| *system);
         let seen = self.sensors.get().map(|sensors| sensors.systems().into_iter().collect());
-        let (own, seen) = (self.own.clone(), seen.unwrap_or_default());
-        let (connected, passed) = (exemptions::connected(), passed.collect());
+        let own = self.own.clone();
+        let seen = seen.unwrap_or_default();
+        let connected = exemptions::connected();
+        let passed = passed.collect();
         Known { config: &self.config, own, connected, seen, passed, sip_ports }.candidates()
     }
 

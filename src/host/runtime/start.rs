@@ -146,7 +146,8 @@ impl Host {
         let layout = layout(&config.firewall).context("firewall configuration")?;
         let restored = RestoredHost::open(config, &clocks, tokio)?;
         let RestoredHost { identity, wal, spool, node, checkpoints, saved } = restored;
-        let (instance, (inbox, messages)) = (twin::instance(config)?, Inbox::new());
+        let instance = twin::instance(config)?;
+        let (inbox, messages) = Inbox::new();
         let host = Arc::new(HostHandle {
             identity,
             data: config.data.clone(),
@@ -162,11 +163,13 @@ impl Host {
         let startup = Startup { config, tokio, host: &host, workers, priority_spawner };
         let Listeners { peers, console, reports } = Listeners::bind(config)?;
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
-        let (firewall_handle, exemptions) = (firewall.firewall_handle.clone(), firewall.exemptions.clone());
+        let firewall_handle = firewall.firewall_handle.clone();
+        let exemptions = firewall.exemptions.clone();
         let services = startup.start_services(&firewall_handle);
         let transport = startup.start_transport(peers, instance, &services, &firewall_handle)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
-        let (durable, (checkpoint_handle, checkpoint_commands)) = (writer.durable_commit(), checkpoints::channel());
+        let durable = writer.durable_commit();
+        let (checkpoint_handle, checkpoint_commands) = checkpoints::channel();
         let sinks = OutputSinks {
             writer,
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
@@ -409,7 +412,8 @@ impl Startup<'_> {
         self.start_background_task(RenewalWindowTask::new(engines()));
         self.start_background_task(RevocationTask::new(engines()));
         self.start_background_task(GuestCertificateTask::new(engines()));
-        let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
+        let vault = services.vault.clone();
+        let files = Arc::clone(&services.files);
         self.start_background_task(StateBackupTask { engines: engines(), vault, files });
         self.start_background_task(ScheduleTask {
             engines: engines(),
@@ -576,7 +580,8 @@ impl Startup<'_> {
 
 /// Starts the thread that writes the log and then sends Raft's messages.
 fn start_writer(wal: Wal<StdDisk>, transport: &Transport, inbox: &Inbox) -> anyhow::Result<Writer> {
-    let (peers, waker) = (transport.sender(), inbox.clone());
+    let peers = transport.sender();
+    let waker = inbox.clone();
     let output = move |to, message| {
         let _ = peers.send(to, PeerMessage::Raft(message)); // Raft repeats lost messages.
     };

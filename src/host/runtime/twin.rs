@@ -27,7 +27,8 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
     if !found.is_empty() {
         bail!("{}", running_twice(found.trim(), &config.data));
     }
-    let (address, home) = (own_address(config), data.text(HOME)?.trim().parse::<SocketAddr>().ok());
+    let address = own_address(config);
+    let home = data.text(HOME)?.trim().parse::<SocketAddr>().ok();
     match home {
         None => data.replace(HOME, &format!("{address}\n"))?,
         Some(home) if home != address => {

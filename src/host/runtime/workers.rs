@@ -85,7 +85,8 @@ impl Workers {
         channel::send_file(&lock(&self.requests), u16::try_from(number)?, Some(theirs.as_fd()))
             .context("ask the launcher")?;
         drop(OwnedFd::from(theirs));
-        let (mut commands, mut reports) = (Sender::new(ours.try_clone()?), Receiver::of_worker(ours));
+        let mut commands = Sender::new(ours.try_clone()?);
+        let mut reports = Receiver::of_worker(ours);
         let sent = commands.send_file(file).and_then(|()| commands.send(settings));
         // If the worker has ended, its last words say why.
         let process = ProcessView { name: role.to_string(), ..hello(&mut reports)? };

@@ -124,7 +124,8 @@ pub fn part<D: Disk>(
     seal: &Seal, part: Part,
 ) -> Result<(), FetchError> {
     let raw = seal.parts.get(part.place()).map_or(0, |summary| summary.raw);
-    let (chapter, file) = (seal.chapter, part.file_name());
+    let chapter = seal.chapter;
+    let file = part.file_name();
     let mut staged = None;
     let mut offset = 0;
     loop {

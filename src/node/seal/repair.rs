@@ -128,7 +128,8 @@ fn mend_all<D: Disk>(
     repair_sources: &mut dyn RepairSources,
     mended: &mut Mended,
 ) -> anyhow::Result<()> {
-    let ((disk, data), seals) = (history.place(), history.seals()?);
+    let (disk, data) = history.place();
+    let seals = history.seals()?;
     for name in state::list(disk, data)?.into_iter().filter(|_| only.is_none()) {
         if let Err(error @ SavedError::Damaged(..)) = Reader::open(disk, data, name).and_then(Reader::check) {
             tracing::warn!(%error, "removing a damaged state");
@@ -186,7 +187,8 @@ impl<D: Disk> Repair<'_, D> {
                 Ok(Some(seal)) => match chapter::damage(self.disk, self.data, &seal)? {
                     None => self.before = Some(seal),
                     Some(damage) => {
-                        let (why, parts) = (damage.why, damage.parts);
+                        let why = damage.why;
+                        let parts = damage.parts;
                         return Ok(Some(Damaged { chapter, seal: Some(seal), parts, why }));
                     }
                 },

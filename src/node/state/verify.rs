@@ -24,8 +24,10 @@ pub struct Verified {
 /// Reads every saved state up to the committed entry, and folds from each to the next.
 pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result<Verified> {
     let (disk, data) = history.place();
-    let (mut verified, mut whole) = (Verified::default(), Vec::new());
-    let (mut folded, mut is_whole) = (Folded::default(), true);
+    let mut verified = Verified::default();
+    let mut whole = Vec::new();
+    let mut folded = Folded::default();
+    let mut is_whole = true;
     for name in state::list(disk, data)? {
         let (header, saved) = match Reader::open(disk, data, name).and_then(|reader| load(reader, &[])) {
             Ok((header, _)) if commit < header.last => break,
@@ -49,7 +51,8 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
                 verified.problems.push(format!("the saved state {name} cannot be checked: {error:#}"))
             }
         }
-        (folded, is_whole) = (saved, has_all(&header));
+        folded = saved;
+        is_whole = has_all(&header);
         whole.extend(Some(header).filter(|header| !header.name.is_past));
     }
     if verified.states != 0

@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    let (leader, now) = (cluster.leader(), cluster.now);
+    let leader = cluster.leader();
+    let now = cluster.now;
     let (follower, append) = propose(&mut cluster, 1..=4, now).swap_remove(0);
     for number in [5, 6] {
         assert_eq!(entries(&propose(&mut cluster, number..=number, now)), [0; 0]);
@@ -23,7 +24,8 @@ fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
 #[test]
 fn a_group_waits_for_distant_hosts_only_briefly() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    let (leader, now) = (cluster.leader(), cluster.now);
+    let leader = cluster.leader();
+    let now = cluster.now;
     propose(&mut cluster, 1..=4, now);
     assert_eq!(entries(&propose(&mut cluster, 5..=5, now)), [0; 0]);
     let until = cluster.node(leader).gathers_until(at(now)).expect("it is busy");
@@ -55,7 +57,8 @@ fn iteration(cluster: &mut Cluster, id: HostId, mut inputs: Vec<Input>, now: Dur
     let host = cluster.hosts.get_mut(&id).expect("the host exists");
     let mut sent = Vec::new();
     loop {
-        let (mut outputs, mut reports) = (Vec::new(), std::collections::VecDeque::new());
+        let mut outputs = Vec::new();
+        let mut reports = std::collections::VecDeque::new();
         host.node.handle_all(inputs, at(now), &mut outputs);
         sent.extend(outputs.into_iter().flat_map(|output| host.carry_out(output, &mut reports, id)));
         inputs = reports.into_iter().map(|(_, input)| input).collect();

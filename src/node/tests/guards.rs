@@ -41,10 +41,13 @@ fn the_first_decision_of_a_new_cluster_raises_its_level() {
 
 #[test]
 fn an_old_log_is_raised_first_though_a_member_is_down_and_has_reported_no_level() {
-    let (all, old) = ([ONE, TWO, THREE], raised(Level::new(4)));
+    let all = [ONE, TWO, THREE];
+    let old = raised(Level::new(4));
     let mut cluster = Cluster::new(all);
     for host in all {
-        let (index, term, data) = (LogIndex::new(1), Term::new(1), envelope(9, old.clone()));
+        let index = LogIndex::new(1);
+        let term = Term::new(1);
+        let data = envelope(9, old.clone());
         let entry = LogEntry { index, term, kind: EntryKind::Normal, data };
         let hard_state = HardState { term, vote: None, commit: index };
         cluster.hosts.insert(host, Host::new(host, &all, |wal| append(wal, hard_state, &[entry])));
@@ -75,7 +78,8 @@ fn a_host_that_is_too_old_is_refused_with_the_way_to_upgrade_it() {
 fn an_observation_above_the_level_of_the_log_is_dropped_and_holds_up_no_attack() {
     let mut cluster = Cluster::new([ONE, TWO, THREE]);
     let report = |last: u8| {
-        let (source, system) = ([198, 51, 100, last].into(), [203, 0, 113, 18].into());
+        let source = [198, 51, 100, last].into();
+        let system = [203, 0, 113, 18].into();
         let pairs = vec![KnownSource { source, system, accounts: 2, shared_port: None, is_trunk: false }];
         Input::Observe(Observation { fact: KnownSourcesSeen { pairs }.into(), ..attack("192.0.2.1") })
     };
@@ -109,7 +113,8 @@ fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
     cluster.submit(ONE, id(1), issue(1, 60));
     assert_eq!(code(cluster.submit(ONE, id(2), join(1))), "committed");
     cluster.pass(Duration::from_secs(1));
-    let (now, mut outputs) = (at(cluster.now), Vec::new());
+    let now = at(cluster.now);
+    let mut outputs = Vec::new();
     let node = &mut cluster.hosts.get_mut(&ONE).expect("the host exists").node;
     node.handle_all([Input::Tick, Input::Tick], now, &mut outputs);
     // The leader's own heartbeat comes back with a higher term.
@@ -118,7 +123,9 @@ fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
         Some(message)
     });
     let mut forged = heartbeat.expect("a leader sends heartbeats");
-    (forged.from, forged.to, forged.term) = (2, 1, 99);
+    forged.from = 2;
+    forged.to = 1;
+    forged.term = 99;
     cluster.give(ONE, Input::Peer { from: TWO, message: PeerMessage::Raft(forged) });
     cluster.give(ONE, Input::IncarnationMismatch { by: TWO });
     assert_eq!(cluster.node(ONE).consensus().leader, Some(ONE));
@@ -145,10 +152,13 @@ fn one_witness_joins_with_a_voters_token() {
 fn a_witness_leads_only_while_no_other_host_can() {
     let all = [ONE, TWO, THREE];
     let mut cluster = Cluster::new(all);
-    let (name, role) = (Text::new(b"witness"), HostRole::Witness);
+    let name = Text::new(b"witness");
+    let role = HostRole::Witness;
     let enrolled = HostEnrolled { host: THREE, name, addresses: Vec::new(), peer: None, role, token: None };
     for host in all {
-        let (index, term, data) = (LogIndex::new(1), Term::new(1), envelope(9, enrolled.clone().into()));
+        let index = LogIndex::new(1);
+        let term = Term::new(1);
+        let data = envelope(9, enrolled.clone().into());
         let entry = LogEntry { index, term, kind: EntryKind::Normal, data };
         let hard_state = HardState { term, vote: None, commit: index };
         cluster.hosts.insert(host, Host::new(host, &all, |wal| append(wal, hard_state, &[entry])));
@@ -187,7 +197,8 @@ fn a_start_with_a_clock_a_day_ahead_stretches_no_time_limit() {
     assert!(!is_blocked(&cluster));
     assert_eq!(code(cluster.submit(ONE, id(5), join(3))), "token_expired");
     // Time counts while the host is down, too.
-    let (model, hour) = (cluster.node(ONE).model(), Duration::from_secs(3_600));
+    let model = cluster.node(ONE).model();
+    let hour = Duration::from_secs(3_600);
     let after_a_stop = model.log_time(at(cluster.now + hour).wall.before(cluster.behind));
     assert!(hour / 2 <= after_a_stop.since(model.last_accepted_at()));
 }
@@ -205,7 +216,8 @@ impl Cluster {
         let credential =
             Credential { kind: CredentialKind::Session, id: SESSION, address: [192, 0, 2, 9].into() };
         self.tickets += 1;
-        let (ticket, by) = (Ticket::new(self.tickets), Caller { credential: Some(credential), ..ana() });
+        let ticket = Ticket::new(self.tickets);
+        let by = Caller { credential: Some(credential), ..ana() };
         self.give(host, Input::Submit { ticket, id, by, body });
         self.pass(Duration::from_secs(1));
         code(self.host(host).replies[&ticket].clone())
@@ -221,17 +233,21 @@ fn code(outcome: Outcome) -> String {
 }
 
 fn sign_in(host: HostId) -> CommandBody {
-    let (address, at, by) = ([192, 0, 2, 9].into(), Timestamp::ZERO, ana().actor);
+    let address = [192, 0, 2, 9].into();
+    let at = Timestamp::ZERO;
+    let by = ana().actor;
     CommandBody::RecordSignIn(SignedIn { session: SESSION, host, address, at, by })
 }
 
 fn issue(token: u8, seconds: u64) -> CommandBody {
-    let (token, role) = (JoinTokenId::new([token; 16]), HostRole::SensorOnly);
+    let token = JoinTokenId::new([token; 16]);
+    let role = HostRole::SensorOnly;
     CommandBody::IssueJoinToken { token, verifier: [0; 32], role, seconds: Some(seconds) }
 }
 
 fn issue_for_voter(token: u8) -> CommandBody {
-    let (token, role) = (JoinTokenId::new([token; 16]), HostRole::VoterCapable);
+    let token = JoinTokenId::new([token; 16]);
+    let role = HostRole::VoterCapable;
     CommandBody::IssueJoinToken { token, verifier: [0; 32], role, seconds: None }
 }
 
@@ -240,7 +256,8 @@ fn join(token: u8) -> CommandBody {
 }
 
 fn join_as(token: u8, is_witness: bool) -> CommandBody {
-    let (name, peer) = (Text::new(&[b'a' + token]), ([10, 0, 1, token], 7_100).into());
+    let name = Text::new(&[b'a' + token]);
+    let peer = ([10, 0, 1, token], 7_100).into();
     CommandBody::JoinHost {
         token: JoinTokenId::new([token; 16]),
         name,

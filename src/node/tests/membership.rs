@@ -7,7 +7,8 @@ fn a_leader_that_is_removed_gives_way_though_a_host_that_is_called_active_is_dea
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let old = cluster.leader();
     let mut others = [ONE, TWO, THREE].into_iter().filter(|host| *host != old);
-    let (dead, successor) = (others.next().expect("two follow"), others.next().expect("two follow"));
+    let dead = others.next().expect("two follow");
+    let successor = others.next().expect("two follow");
     cluster.cut.insert(dead);
     let outcome = cluster.submit(old, id(1), CommandBody::RemoveHost { host: old });
     assert!(matches!(outcome, Outcome::Committed { .. }), "{outcome:?}");

@@ -128,7 +128,8 @@ impl Ping {
             misses_renewals: message.get_misses_renewals(),
             dangers: message.take_alerts().into_iter().take(Danger::MOST).filter_map(danger).collect(),
         };
-        let (applied, commit) = (LogIndex::new(message.get_applied()), LogIndex::new(message.get_commit()));
+        let applied = LogIndex::new(message.get_applied());
+        let commit = LogIndex::new(message.get_commit());
         Some(Self { applied, commit, lacks_chapters: message.get_lacks_chapters(), status })
     }
 }
@@ -145,7 +146,8 @@ fn danger(message: proto::Alert) -> Option<Danger> {
     let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
     // A host of 0.3.0 repeats the remedy behind the trouble.
     let trouble = message.trouble.strip_suffix(&format!(". {}", message.remedy)).unwrap_or(&message.trouble);
-    let (host, kind) = (HostId::new(message.host), AlertKind::from_name(&message.kind)?);
+    let host = HostId::new(message.host);
+    let kind = AlertKind::from_name(&message.kind)?;
     Some(Danger { host, kind, trouble: plain(trouble), remedy: plain(&message.remedy) })
 }
 

@@ -148,7 +148,8 @@ pub fn encode_report(report: &Result<ProtectionTest, Refusal>) -> Vec<u8> {
 pub fn decode_report(bytes: &[u8]) -> Option<Result<ProtectionTest, Refusal>> {
     let message = proto::TestReport::parse_from_bytes(bytes).ok()?;
     if !message.refusal_code.is_empty() {
-        let (code, detail) = (message.refusal_code, message.refusal);
+        let code = message.refusal_code;
+        let detail = message.refusal;
         return Some(Err(Refusal::new(code, detail)));
     }
     Some(Ok(ProtectionTest {

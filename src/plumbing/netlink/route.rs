@@ -111,7 +111,8 @@ pub fn links() -> io::Result<Vec<Link>> {
     let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     query_kernel((RTM_GETLINK, NLM_F_DUMP), &request, |body| {
         let attributes = body.get(LINK_BYTES..)?;
-        let (of_link, info) = (|wanted| attribute(attributes, wanted), attribute(attributes, IFLA_LINKINFO));
+        let of_link = |wanted| attribute(attributes, wanted);
+        let info = attribute(attributes, IFLA_LINKINFO);
         let of_kind = |wanted| attribute(info?, wanted);
         let of_bridge = |wanted| attribute(of_kind(IFLA_INFO_DATA)?, wanted);
         let families = Attributes::of(attributes).inside(IFLA_AF_SPEC);

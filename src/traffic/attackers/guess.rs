@@ -126,7 +126,8 @@ impl Guesser<'_> {
     /// The next request; `None` when the words are used up. Without a challenge at hand it asks for
     /// one.
     fn next(&mut self, exchange: &mut Exchange) -> Option<Attempt> {
-        let (account, prng) = (&self.options.account, &mut exchange.prng);
+        let account = &self.options.account;
+        let prng = &mut exchange.prng;
         let kept = match self.options.tool {
             Tool::Svcrack | Tool::Fpbx => self.kept.pop(),
             Tool::SvcrackOneNonce => self.kept.last().cloned(),

@@ -155,8 +155,10 @@ pub(super) fn fpbx(
     guess: Option<Guess<'_>>,
     prng: &mut Prng,
 ) -> Attempt {
-    let (Ends { source, target }, cseq) = (ends, if guess.is_some() { 2 } else { 1 });
-    let (uri, address) = (format!("sip:{}", host(target.ip())), address(account, ends));
+    let Ends { source, target } = ends;
+    let cseq = if guess.is_some() { 2 } else { 1 };
+    let uri = format!("sip:{}", host(target.ip()));
+    let address = address(account, ends);
     let branch = format!("z9hG4bK-{:08x}-{serial}-{cseq}", prng.next_u32());
     let mut request = Request::new("REGISTER", &uri)
         .header("Via", format!("SIP/2.0/UDP {source};branch={branch};rport"))
@@ -203,10 +205,12 @@ fn sipvicious(ends: Ends, method: &str, prng: &mut Prng, headers: &[(&str, Strin
 }
 
 fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, prng: &mut Prng) -> String {
-    let (uri, cnonce) = (format!("sip:{}", host(ends.target.ip())), prng.hex_32());
+    let uri = format!("sip:{}", host(ends.target.ip()));
+    let cnonce = prng.hex_32();
     let challenge = guess.kept.challenge();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let (realm, nonce) = (text(challenge.realm), text(challenge.nonce));
+    let realm = text(challenge.realm);
+    let nonce = text(challenge.nonce);
     // The tool writes its count in decimal digits, where hexadecimal ones are read.
     let nc = u32::from_str_radix(&guess.count.to_string(), 16).unwrap_or(u32::MAX);
     let answer = digest::Answer {

@@ -103,7 +103,8 @@ impl Line {
 
     /// Has it call these numbers in turn, beginning a pause after `from`.
     pub(super) fn call(&mut self, numbers: Range<u32>, from: Timestamp) {
-        (self.numbers, self.next_call) = (numbers.cycle(), from.after(self.plan.pause));
+        self.numbers = numbers.cycle();
+        self.next_call = from.after(self.plan.pause);
     }
 
     /// When its next packet of audio is due. All else can wait for the phone's next turn.
@@ -160,7 +161,8 @@ impl Line {
     fn answer(&mut self, invite: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
         let id = text(invite.call_id());
         if id != self.dialog.id {
-            (self.dialog, self.pending) = (Dialog { id, ..Dialog::default() }, None);
+            self.dialog = Dialog { id, ..Dialog::default() };
+            self.pending = None;
             self.rings += 1;
             self.talk(invite, now, self.plan.talk + OVERTIME);
         }
@@ -198,7 +200,8 @@ impl Line {
     }
 
     fn talk(&mut self, other: &Message<'_>, now: Timestamp, time: Duration) {
-        let (source, until) = (self.prng.next_u32(), now.after(time));
+        let source = self.prng.next_u32();
+        let until = now.after(time);
         let next = now.after(PACKET_TIME);
         self.voice = sdp::audio_port(other).map(|port| Voice { port, source, packets: 0, next, until });
     }

@@ -344,7 +344,8 @@ mod tests {
 
     #[test]
     fn a_phone_answers_the_challenge_and_renews_with_the_same_nonce() {
-        let (mut phone, mut registrar) = (phone(&password_of("1001")), registrar(Duration::from_secs(300)));
+        let mut phone = phone(&password_of("1001"));
+        let mut registrar = registrar(Duration::from_secs(300));
         assert_eq!(talk(&mut phone, &mut registrar, START), [CHALLENGE, OK]);
         assert!(phone.is_registered());
         let renewal = START.after(Duration::from_secs(60));
@@ -356,7 +357,8 @@ mod tests {
 
     #[test]
     fn a_stale_nonce_costs_one_more_challenge_and_is_no_refusal() {
-        let (mut phone, mut registrar) = (phone(&password_of("1001")), registrar(Duration::from_secs(30)));
+        let mut phone = phone(&password_of("1001"));
+        let mut registrar = registrar(Duration::from_secs(30));
         talk(&mut phone, &mut registrar, START);
         let renewal = START.after(Duration::from_secs(60));
         assert_eq!(talk(&mut phone, &mut registrar, renewal), [CHALLENGE, OK]);
@@ -366,7 +368,8 @@ mod tests {
 
     #[test]
     fn a_wrong_password_is_tried_once_an_interval() {
-        let (mut phone, mut registrar) = (phone("secret"), registrar(Duration::from_secs(300)));
+        let mut phone = phone("secret");
+        let mut registrar = registrar(Duration::from_secs(300));
         assert_eq!(talk(&mut phone, &mut registrar, START), [CHALLENGE, CHALLENGE]);
         assert!(!phone.is_registered());
         assert_eq!(phone.stats().refusals, 1);

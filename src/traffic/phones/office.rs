@@ -184,7 +184,8 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocke
     if PHONES < options.phones {
         return Err(OfficeError::Phones(options.phones));
     }
-    let (mut prng, now) = (clock::prng().map_err(OfficeError::Seed)?, clock::now());
+    let mut prng = clock::prng().map_err(OfficeError::Seed)?;
+    let now = clock::now();
     let seat = |index: u32| {
         let port = if options.first_port == 0 { 0 } else { options.first_port.saturating_add(index as u16) };
         let asked = SocketAddr::new(options.address, port);

@@ -40,7 +40,8 @@ const IDENTITY: &[u8] = b"\r\nCall-ID: ";
 
 /// The datagram of one number.
 fn datagram(run: RunId, number: ProbeNumber, source: SocketAddr, target: SocketAddr) -> String {
-    let (host, number) = (source.ip(), number.0);
+    let host = source.ip();
+    let number = number.0;
     format!(
         "OPTIONS sip:palisade-probe@{target} SIP/2.0\r\n\
          Via: SIP/2.0/UDP {source};branch=z9hG4bKp{run}n{number};rport\r\n\

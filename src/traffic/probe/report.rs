@@ -71,7 +71,8 @@ impl ArrivalFlags {
     fn of(arrived: &Arrived, numbers: usize) -> Self {
         let mut flags = vec![false; numbers];
         for (from, to) in &arrived.stretches {
-            let (from, to) = (from.0 as usize, to.0 as usize);
+            let from = from.0 as usize;
+            let to = to.0 as usize;
             flags.iter_mut().take(to.saturating_add(1)).skip(from).for_each(|flag| *flag = true);
         }
         Self(flags)

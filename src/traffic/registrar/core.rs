@@ -315,7 +315,8 @@ impl Registrar {
     }
 
     fn challenge(&mut self, message: &Message<'_>, extra: &str, now: Timestamp) -> Response {
-        let (realm, nonce) = (&self.options.realm, self.nonces.give(&mut self.prng, now));
+        let realm = &self.options.realm;
+        let nonce = self.nonces.give(&mut self.prng, now);
         let value =
             format!("Digest realm=\"{realm}\", nonce=\"{nonce}\", qop=\"auth\", algorithm=MD5{extra}");
         let (status, reason, header) = if message.method() == Some(b"INVITE") {

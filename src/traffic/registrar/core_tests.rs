@@ -111,7 +111,8 @@ fn a_wrong_password_is_rejected_counted_and_challenged_again() {
         let answer = sip::parse(&answer).unwrap();
         assert_eq!((answer.status(), answer.challenge().unwrap().stale), (Some(401), false));
         assert_ne!(answer.challenge().unwrap().nonce, nonce.as_bytes());
-        let (source, account) = ("192.0.2.50".parse().unwrap(), "1001".to_owned());
+        let source = "192.0.2.50".parse().unwrap();
+        let account = "1001".to_owned();
         assert_eq!(told, Some(Incident::Rejected { source, account, status: 401, count, at: fixture.now }));
     }
     assert_eq!(fixture.registrar.stats().rejected, 3);

@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn a_nonce_ages_and_a_stranger_is_stale() {
-        let (mut nonces, mut prng) = (Nonces::new(Duration::from_secs(5)), Prng::new(1));
+        let mut nonces = Nonces::new(Duration::from_secs(5));
+        let mut prng = Prng::new(1);
         let start = Timestamp::from_seconds(100);
         let nonce = nonces.give(&mut prng, start);
         assert_ne!(nonce, nonces.give(&mut prng, start));
@@ -71,7 +72,8 @@ mod tests {
 
     #[test]
     fn the_oldest_is_forgotten_when_the_table_is_full() {
-        let (mut nonces, mut prng) = (Nonces::new(Duration::from_secs(5)), Prng::new(1));
+        let mut nonces = Nonces::new(Duration::from_secs(5));
+        let mut prng = Prng::new(1);
         let first = nonces.give(&mut prng, Timestamp::ZERO);
         let second = nonces.give(&mut prng, Timestamp::ZERO);
         for _ in 1..NONCES {

@@ -80,9 +80,13 @@ impl Switchboard {
 
 impl Call {
     fn open(caller: SocketAddr, callee: SocketAddr) -> io::Result<Self> {
-        let (caller, callee, stop) = (Leg::open(caller)?, Leg::open(callee)?, Stop::new());
+        let caller = Leg::open(caller)?;
+        let callee = Leg::open(callee)?;
+        let stop = Stop::new();
         let start = |from: &Leg, to: &Leg| {
-            let (from, to, stop) = (Arc::clone(&from.audio), Arc::clone(&to.audio), stop.clone());
+            let from = Arc::clone(&from.audio);
+            let to = Arc::clone(&to.audio);
+            let stop = stop.clone();
             thread::Builder::new().spawn(move || carry(&from, &to, &stop))
         };
         let carriers = [start(&caller, &callee)?, start(&callee, &caller)?];
@@ -126,7 +130,8 @@ impl Leg {
         };
         let mut has_own_via = message.status().is_some();
         for header in message.headers() {
-            let (name, value) = (HeaderName::read(header.name), text(Some(header.value)));
+            let name = HeaderName::read(header.name);
+            let value = text(Some(header.value));
             if name == HeaderName::Via && std::mem::take(&mut has_own_via) {
                 lines.extend(value.split_once(',').map(|(_, others)| format!("Via: {others}")));
             } else if name == HeaderName::Contact {
@@ -146,7 +151,8 @@ impl Leg {
 
 /// Carries one direction of a call's audio.
 fn carry(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
-    let (mut packet, mut silent_waits) = ([0; PACKET_BYTES], 0);
+    let mut packet = [0; PACKET_BYTES];
+    let mut silent_waits = 0;
     while !stop.ended() && silent_waits < MAX_SILENT_WAITS {
         silent_waits += 1;
         if let Ok(length) = from.recv(&mut packet) {

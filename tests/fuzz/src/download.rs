@@ -14,7 +14,8 @@ const PART_BYTES: usize = 4_096;
 /// Panics if anything beside the destination has changed.
 pub(crate) fn run(bytes: &[u8]) {
     let here = std::env::temp_dir().join(format!("download-{}", std::process::id()));
-    let (beside, destination) = (here.join("beside"), here.join("copy"));
+    let beside = here.join("beside");
+    let destination = here.join("copy");
     fs::create_dir_all(&beside).unwrap();
     fs::write(beside.join("file"), "untouched").unwrap();
     for typed in [destination.clone(), here.clone(), destination.join("out"), destination.join("out/file")] {

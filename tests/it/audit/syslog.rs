@@ -17,10 +17,13 @@ use crate::support::{DEADLINE, Scratch, wait_until};
 
 #[test]
 fn every_record_arrives_in_order_through_failures_and_a_restart() {
-    let (folder, listener) = (Scratch::new("syslog"), TcpListener::bind("127.0.0.1:0").unwrap());
+    let folder = Scratch::new("syslog");
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
-    let (stranger, tls) = (certify(folder.path()), certify(folder.path()));
-    let (address, pem) = (listener.local_addr().unwrap(), folder.path().join("both.pem"));
+    let stranger = certify(folder.path());
+    let tls = certify(folder.path());
+    let address = listener.local_addr().unwrap();
+    let pem = folder.path().join("both.pem");
     let mut cluster = Cluster::make(1);
     let section =
         format!("\n[syslog]\nserver = \"{address}\"\nca = {pem:?}\ncertificate = {pem:?}\nkey = {pem:?}\n");
@@ -91,7 +94,8 @@ fn accept(listener: &TcpListener, tls: &Arc<ServerConfig>) -> StreamOwned<Server
 /// The records of a connection.
 fn batch(stream: &mut impl Read) -> io::Result<Vec<Value>> {
     let text = io::read_to_string(stream)?;
-    let (mut rest, mut records) = (text.as_str(), Vec::new());
+    let mut rest = text.as_str();
+    let mut records = Vec::new();
     while let Some((length, more)) = rest.split_once(' ') {
         let message;
         (message, rest) = more.split_at(length.parse().unwrap());

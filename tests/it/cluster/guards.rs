@@ -121,8 +121,8 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     cluster.wait_for_own_key(0);
     assert!(cluster.term(0).success());
     cluster.configure(0, |text| text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n");
-    let (checkpoints, log) =
-        (cluster.data(0).join("projections.sled"), File::create(&cluster.hosts[0].log).unwrap());
+    let checkpoints = cluster.data(0).join("projections.sled");
+    let log = File::create(&cluster.hosts[0].log).unwrap();
     // As an older version left it; the files in it are made again.
     fs::remove_dir_all(&checkpoints).unwrap();
     fs::create_dir_all(&checkpoints).unwrap();
@@ -181,7 +181,8 @@ fn no_thread_can_dump_its_core_or_gain_privileges() {
 
 #[test]
 fn a_url_with_a_password_enters_no_log_and_an_inside_webhook_is_warned_of() {
-    let (cluster, unused) = (Cluster::start(1), free_address());
+    let cluster = Cluster::start(1);
+    let unused = free_address();
     let url = format!("https://user:hunter2@{unused}/list");
     for words in [&["feeds", "add", "t1", &url][..], &["settings", "webhook", &url]] {
         let said = cluster.says(0, words);

@@ -23,7 +23,8 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     // A dump also shows entries that the host has not applied yet.
     (0..3).for_each(|host| _ = cluster.wait_for_leader(host));
     let leader = cluster.wait_for_leader(0);
-    let (lost, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let lost = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.kill9(lost);
     fs::remove_dir_all(cluster.data(lost)).unwrap();
 
@@ -94,7 +95,8 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
 fn save_checkpoint_ahead_of_log(data: &std::path::Path) -> LogIndex {
     let log = LogView::open(&StdDisk, data).unwrap();
     let last = log.history().wal().last().index;
-    let (mut folded, mut lost) = (Folded::default(), None);
+    let mut folded = Folded::default();
+    let mut lost = None;
     for entry in log.entries(LogIndex::new(1)) {
         let entry = entry.unwrap();
         if let Some(envelope) = decode(&entry).unwrap() {

@@ -84,10 +84,8 @@ fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
     let mut cluster = server.with_cluster(1);
     for customer in ["bank", "shop"] {
         cluster.run(0, &format!("customer add {customer} --admin it@{customer}.example"));
-        let (path, body) = (
-            format!("/users/it@{customer}.example/notifications"),
-            &json!({ "each_attack": true, "daily_summary": true }),
-        );
+        let path = format!("/users/it@{customer}.example/notifications");
+        let body = &json!({ "each_attack": true, "daily_summary": true });
         let chosen =
             cluster.api(0).send(&super::Request { method: "PUT", path: &path, key: "", body }).unwrap();
         assert_eq!(chosen.status, 200, "{}", chosen.body);
@@ -164,7 +162,8 @@ fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
 #[test]
 fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     let server = SmtpServer::start();
-    let (cluster, [tls, starttls, plain]) = (server.with_cluster(1), server.ports);
+    let cluster = server.with_cluster(1);
+    let [tls, starttls, plain] = server.ports;
     for (port, encryption, password, code, words) in [
         (tls, "tls", Some(PASSWORD), 0, "> AUTH PLAIN (hidden)\n< 235"),
         (starttls, "starttls", Some(PASSWORD), 0, "> AUTH LOGIN (hidden)\n< 334"),

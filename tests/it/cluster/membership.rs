@@ -12,7 +12,8 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     let mut cluster = Cluster::start(3);
     assert_eq!(cluster.block(0, 1), 201);
     let leader = cluster.wait_for_leader(0);
-    let (dead, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let dead = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
 
     // The join goes through a follower, which redirects it to the leader.
     let token = issue_token(&cluster, other);
@@ -124,7 +125,8 @@ fn join_tokens_are_revoked_and_survive_refused_joins() {
     assert!(String::from_utf8_lossy(&used.stderr).contains("empty folder"), "{used:?}");
 
     // A wrong address is refused, and the token stays valid.
-    let (token, folder) = (issue_token(&cluster, 0), cluster._folder.path().join("host2"));
+    let token = issue_token(&cluster, 0);
+    let folder = cluster._folder.path().join("host2");
     let founder = cluster.hosts[0].config.cluster.listen.to_string();
     for (address, code, said) in
         [("0.0.0.0:7100", 2, "cannot be reached"), (&founder, 3, "peers reach host 1 (host1)")]

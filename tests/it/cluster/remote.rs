@@ -59,7 +59,8 @@ fn options_win_over_the_environment_and_only_a_verified_host_gets_the_token() {
     laptop.check(&format!("blocks --ca {file}"), 2, "holds no certificate");
 
     // The second token lies across the end of the first piece that is read.
-    let (token, id) = (&laptop.token, &laptop.token[5..13]);
+    let token = &laptop.token;
+    let id = &laptop.token[5..13];
     fs::write(&file, format!("a={token}\n\n{}{token}", " ".repeat((1 << 20) - 100))).unwrap();
     let found = laptop.check(&format!("token scan {file}"), 1, "tokens found: 2");
     assert_eq!(found, format!("{file}:1: token {id}\n{file}:3: token {id}\n"));
@@ -69,7 +70,8 @@ fn options_win_over_the_environment_and_only_a_verified_host_gets_the_token() {
 
 #[tokio::test]
 async fn a_local_command_follows_a_renewal_of_the_certificate() {
-    let ((cluster, _), other) = (start(), Cluster::make(1));
+    let (cluster, _) = start();
+    let other = Cluster::make(1);
     let mut config = cluster.hosts[0].config.clone();
     let present = std::mem::replace(&mut config.cluster.certificate, other.folder(0).join("host.pem"));
     let client = Client::new(&config).unwrap();

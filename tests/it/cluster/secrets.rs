@@ -25,7 +25,8 @@ fn no_byte_of_any_host_holds_a_secret() {
         cluster.restart_as(host, serve);
     }
     cluster.wait_until_whole();
-    let (secrets, mut number) = (use_secrets(&cluster), 1);
+    let secrets = use_secrets(&cluster);
+    let mut number = 1;
     let before = cluster.sealed_chapters(0);
     wait_until("every host has sealed them in a chapter", || {
         number = number % 250 + 1;

@@ -69,7 +69,8 @@ fn names_in(folder: &Path) -> Vec<String> {
 
 #[test]
 fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
-    let (machine, address) = (Machine::new(), free_address());
+    let machine = Machine::new();
+    let address = free_address();
     let (code, said) = machine.ask("new\nproc1\n");
     assert!(code == Some(2) && said.contains("the input ended"), "{said}");
     let (code, said) = machine.ask(&"maybe\n".repeat(20));
@@ -98,9 +99,12 @@ fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
 
 #[test]
 fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
-    let (machine, mut cluster) = (Machine::new(), Cluster::start(1));
-    let (token, via) = (issue_token(&cluster, 0), cluster.hosts[0].config.cluster.listen);
-    let (address, nobody) = (free_address(), free_address());
+    let machine = Machine::new();
+    let mut cluster = Cluster::start(1);
+    let token = issue_token(&cluster, 0);
+    let via = cluster.hosts[0].config.cluster.listen;
+    let address = free_address();
+    let nobody = free_address();
     let (code, said) =
         machine.ask(&format!("join\nhost2\n{address}\n\n\n{nobody}\n{token}\n\n{via}\nJ1.x\n{token}\n"));
     assert!(code == Some(0) && said.contains("host 2: "), "{said}");
@@ -114,7 +118,8 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
     let said = cluster.says(0, &["cluster", "token", "add", "--hosts", "2"]);
     let line = said.split('\'').nth(1).unwrap();
     let join = |machine: &Machine, name: &str| {
-        let (address, port) = (free_address().to_string(), free_address().port().to_string());
+        let address = free_address().to_string();
+        let port = free_address().port().to_string();
         machine.with(&["--join", line, "--name", name, "--address", &address, "--console-port", &port])
     };
     let machines = [Machine::new(), Machine::new()];
@@ -136,7 +141,8 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
 
 #[test]
 fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
-    let (machine, cluster) = (Machine::new(), Cluster::make(1));
+    let machine = Machine::new();
+    let cluster = Cluster::make(1);
     ["etc", "var/keys", "var/data"]
         .iter()
         .for_each(|folder| fs::create_dir_all(machine.path(folder)).unwrap());
@@ -153,10 +159,12 @@ fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
 
 #[test]
 fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
-    let (machine, mut cluster) = (Machine::new(), Cluster::start(1));
+    let machine = Machine::new();
+    let mut cluster = Cluster::start(1);
     cluster.add_user(0, ADA);
     assert_eq!(cluster.block(0, 7), 201);
-    let (folder, config) = (cluster.folder(0), cluster.hosts[0].configuration.clone());
+    let folder = cluster.folder(0);
+    let config = cluster.hosts[0].configuration.clone();
     let adopt = || machine.setup(&config, &["--from", folder.to_str().unwrap()], "");
     let (code, said) = adopt();
     assert!(code == Some(3) && said.contains("stop the host first"), "{said}");
@@ -176,7 +184,8 @@ fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
 
 #[test]
 fn a_copied_folder_brings_the_files_that_it_names_and_leaves_others() {
-    let (machine, mut cluster) = (Machine::new(), Cluster::make(1));
+    let machine = Machine::new();
+    let mut cluster = Cluster::make(1);
     let folder = cluster.folder(0);
     cluster.configure(0, |text| text + "[outside]\nca = 'company.pem' # ours\n");
     for name in ["company.pem", "notes.txt"] {

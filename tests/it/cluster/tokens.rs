@@ -50,7 +50,8 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
 fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
     let mut cluster = Cluster::start(3);
     let leader = cluster.wait_for_leader(0);
-    let (stale, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let stale = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.run(stale, &format!("user add {ADA} --role operator"));
     let token = cluster.run(stale, &format!("token create script --user {ADA}"));
     let script = Caller::with_token(stale, &token);
@@ -78,7 +79,8 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
 
 /// Creates tokens at all hosts at once, and kills the victim after the first answer.
 fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
-    let (hosts, start) = (&[0, 1, 2].map(|host| cluster.api(host)), &Barrier::new(CREATES));
+    let hosts = &[0, 1, 2].map(|host| cluster.api(host));
+    let start = &Barrier::new(CREATES);
     let (answered, answers) = mpsc::channel();
     thread::scope(|scope| {
         for (number, answered) in vec![answered; CREATES].into_iter().enumerate() {
@@ -95,7 +97,8 @@ fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
 
 /// Repeats the request under one key, at one host after the other, until it has an outcome.
 fn create(hosts: &[ApiClient; 3], mut turn: usize, key: &str) -> Value {
-    let (path, body) = (&format!("/users/{ADA}/tokens"), &json!({ "name": key }));
+    let path = &format!("/users/{ADA}/tokens");
+    let body = &json!({ "name": key });
     let mut outcome = None;
     wait_until("a create has an outcome", || {
         turn += 1;

@@ -39,7 +39,8 @@ fn a_copy_that_does_not_know_it_has_moved_is_refused_and_stays_out() {
 #[test]
 fn a_host_moves_to_an_address_that_the_others_are_given() {
     let mut cluster = Cluster::start(3);
-    let (old, new) = (cluster.hosts[2].config.cluster.listen.to_string(), free_address().to_string());
+    let old = cluster.hosts[2].config.cluster.listen.to_string();
+    let new = free_address().to_string();
     for host in 0..3 {
         cluster.kill9(host);
         cluster.configure(host, |text| text.replace(&old, &new));

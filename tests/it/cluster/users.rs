@@ -10,7 +10,8 @@ use crate::support::wait_until;
 fn a_new_user_signs_in_at_any_host_until_suspended() {
     let mut cluster = Cluster::start(3);
     let leader = cluster.wait_for_leader(0);
-    let (first, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let first = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.add_user(first, ADA);
     let session = cluster.sign_in(other, ADA, None).unwrap();
     cluster.add_user(first, "bob@example.com");

@@ -73,7 +73,8 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
     const TEST: &str = "firewall::partitions::own_countries_spare_the_own_allowlist_and_unknown_addresses";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let (mut firewall, home) = (open(), projections::read_country("DE").unwrap());
+        let mut firewall = open();
+        let home = projections::read_country("DE").unwrap();
         let networks = [(Some(home), "10.77.0.2"), (None, "10.77.0.4")];
         let networks = networks.map(|(country, last)| (country, vec![(ip("10.77.0.2"), ip(last))]));
         firewall.set_customer_countries(networks.into()).unwrap();
@@ -111,7 +112,8 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
             ..Desired::default()
         };
         let lists = Desired { customers: thousand, ..none.clone() };
-        let (mut elsewhere, mut own) = (lists.clone(), Desired { blocked: [].into(), ..lists.clone() });
+        let mut elsewhere = lists.clone();
+        let mut own = Desired { blocked: [].into(), ..lists.clone() };
         let all = AddressRange { first: sources(0), last: sources(9_999) };
         elsewhere.customers[1].allowed.push(all);
         own.customers[0].denied.push(all);

@@ -21,7 +21,8 @@ fn one_of<'a>(prng: &mut Prng, of: &[&'a str]) -> &'a str {
 fn random_change(prng: &mut Prng) -> Change {
     let networks = ["10.77.0.0/16", "10.77.0.0/30", "0.0.0.0/0", "fd77::/64", "fd77::2/127", "::/0"];
     let address: IpAddr = one_of(prng, &THERE).parse().unwrap();
-    let (network, lasts) = (one_of(prng, &networks), HOUR);
+    let network = one_of(prng, &networks);
+    let lasts = HOUR;
     match prng.next_u64() % 12 {
         0 => Change::Block { address, lasts },
         1 => Change::SoftBlock { address, lasts },

@@ -152,7 +152,8 @@ fn xdp_reads_vlan_tags_fragments_and_extension_headers() {
             assert_eq!(verdict(&mut fast_path, &packet.frame()), expected, "{what}: {packet:?}");
         }
     };
-    let (drop, pass) = (Verdict::Drop, Verdict::Pass);
+    let drop = Verdict::Drop;
+    let pass = Verdict::Pass;
     for source in ["192.0.2.3", "2001:db8::3"] {
         let plain = Packet::new(source, 5060);
         check("plain", &plain, [drop, drop]);
@@ -175,7 +176,8 @@ fn xdp_reads_vlan_tags_fragments_and_extension_headers() {
     check("the first fragment", &Packet { offset: 0x2000, ..v4.clone() }, [drop, drop]);
     check("a later fragment", &Packet { offset: 0x2001, ..v4.clone() }, [drop, pass]);
     let v6 = Packet::new("2001:db8::3", 5060);
-    let (first, later) = ((FRAGMENT, [0, 0, 1, 0, 0, 0, 1]), (FRAGMENT, [0, 0, 8, 0, 0, 0, 1]));
+    let first = (FRAGMENT, [0, 0, 1, 0, 0, 0, 1]);
+    let later = (FRAGMENT, [0, 0, 8, 0, 0, 0, 1]);
     let hop = (HOP_BY_HOP, [0; 7]);
     for (what, extensions, expected) in [
         ("an extension", vec![hop], drop),
@@ -202,7 +204,8 @@ fn each_reason_closes_its_own_ports() {
     let ports = |first, last| [PortRange { first, last }];
     fast_path
         .close_ports(&[(Reason::Blocked, &ports(5060, 5061)), (Reason::Provisional, &ports(5061, 5062))]);
-    let (blocked, provisional) = ([Reason::Blocked].as_slice(), [Reason::Provisional].as_slice());
+    let blocked = [Reason::Blocked].as_slice();
+    let provisional = [Reason::Provisional].as_slice();
     let both = [Reason::Blocked, Reason::Provisional];
     for (source, reasons, expected) in
         [("192.0.2.1", blocked, "xx--"), ("192.0.2.2", provisional, "-xx-"), ("2001:db8::3", &both, "xxx-")]

@@ -13,7 +13,8 @@ use crate::support::output_of;
 
 /// A connection from one address of this host to a port of another; returns both ends.
 fn connect(from: &str, to: &str) -> (TcpStream, TcpStream) {
-    let (from, to): (IpAddr, SocketAddr) = (from.parse().unwrap(), to.parse().unwrap());
+    let from: IpAddr = from.parse().unwrap();
+    let to: SocketAddr = to.parse().unwrap();
     let listener = TcpListener::bind(to).unwrap();
     // `TcpStream` cannot bind its source address: the route selects it.
     let route = format!("{}/{}", to.ip(), if to.is_ipv4() { 32 } else { 128 });

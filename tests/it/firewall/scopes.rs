@@ -99,9 +99,11 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             ("10.77.0.2:6001", "10.77.0.2:6002", HERE[0], "10.77.0.9", 4),
             ("[fd77::2]:6001", "[fd77::3]:6001", HERE[1], "fd77::9", 6),
         ] {
-            let (phone, system): (SocketAddr, _) = (working.parse().unwrap(), ip(system));
+            let phone: SocketAddr = working.parse().unwrap();
+            let system = ip(system);
             let block = |system, scope| AtSystem::of(phone.ip(), system, scope).unwrap();
-            let (at, elsewhere) = (block(system, Scope::AroundPhones), block(ip(other), Scope::AroundPhones));
+            let at = block(system, Scope::AroundPhones);
+            let elsewhere = block(ip(other), Scope::AroundPhones);
             firewall.apply(&[Change::BlockAtSystem { at: elsewhere, lasts: HOUR }], NOW).unwrap();
             world.passes(guesser, 5060);
             let around =

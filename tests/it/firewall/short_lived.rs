@@ -21,7 +21,8 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
             ("10.77.0.2", "10.77.0.2:6001", "10.77.0.2:6002", "probe4"),
             ("fd77::2", "[fd77::2]:6001", "[fd77::2]:6002", "probe6"),
         ] {
-            let (address, port) = (ip(address), 6001);
+            let address = ip(address);
+            let port = 6001;
             world.passes(probe, 5060);
             firewall.apply(&[Change::Probe { address, port, lasts: HOUR }], NOW).unwrap();
             for target in [5060, 12_000] {
@@ -66,7 +67,8 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
         for (system, [stranger, phone, carrier], set) in
             [(HERE[0], sources[0], "strangers4"), (HERE[1], sources[1], "strangers6")]
         {
-            let (address, lasts) = (ip(system), HOUR);
+            let address = ip(system);
+            let lasts = HOUR;
             let welcome = Change::ExemptRegistered { address: ip(phone), lasts };
             let carrier_net = format!("{carrier}/{}", if carrier.contains(':') { 128 } else { 32 });
             let changes = [Change::RateLimit { address, lasts }, welcome, allow(&carrier_net)];

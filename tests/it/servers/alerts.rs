@@ -52,7 +52,8 @@ impl AlertFixture {
         // No country database of this machine counts.
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
         let sections = format!("[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}");
-        let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
+        let lab = Lab::bare_with(test, &sections)?;
+        let (place, address) = OPERATOR;
         let start = move || (SmtpServer::start_at(address), webhook::WebhookServer::start_at(address));
         let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
         let site = Self { lab, mail, webhook, folder };
@@ -62,7 +63,8 @@ impl AlertFixture {
 
     /// Sends the cluster's mails and incidents to the operator.
     fn name_operator(&self) {
-        let (address, port) = (OPERATOR.1, self.mail.ports[2]);
+        let address = OPERATOR.1;
+        let port = self.mail.ports[2];
         self.run(&format!(
             "mail set --host {address} --port {port} --encryption none --from pbx@example.net"
         ));
@@ -126,7 +128,8 @@ impl AlertFixture {
     /// The number of mails that tell of an alert's beginning, or of its end.
     fn mails_about(&self, alert: &Value, has_ended: bool) -> usize {
         let one_line = |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
-        let (sentence, mails) = (one_line(&alert["text"]), self.mail.mails_to(RECIPIENT, ""));
+        let sentence = one_line(&alert["text"]);
+        let mails = self.mail.mails_to(RECIPIENT, "");
         // An alert about a host's servers has its headline and a table in place of the sentence.
         let has_table = |text: &str| {
             text.contains(&one_line(&alert["headline"])) && text.contains("Age of recovery point")
@@ -161,13 +164,15 @@ impl AlertFixture {
     /// Waits until all places know that each alert has ended.
     fn ends(&self, expected: &[Expected<'_>]) {
         for expected in expected {
-            let (alert, all) = (self.reaches_all(*expected, true), self.lab.rows("alerts --all"));
+            let alert = self.reaches_all(*expected, true);
+            let all = self.lab.rows("alerts --all");
             assert!(all.iter().any(|row| row["id"] == alert["id"] && row["ended_at"].is_string()), "{all:?}");
         }
     }
 
     fn reaches_all(&self, expected: Expected<'_>, has_ended: bool) -> Value {
-        let (start, what) = (Instant::now(), if has_ended { "the end" } else { "the beginning" });
+        let start = Instant::now();
+        let what = if has_ended { "the end" } else { "the beginning" };
         let wait = |place: &str, reached: &dyn Fn() -> bool| {
             wait_for(DEADLINES, &format!("{what} of {expected:?} reaches {place}"), reached);
         };

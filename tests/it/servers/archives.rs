@@ -51,7 +51,8 @@ fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of
         rustix::fs::XattrFlags::empty(),
     )
     .unwrap();
-    let (files, mac) = (lab.shell_at(Host1, "pbx1", LIST_FILES), lab.server("pbx1")["mac"].clone());
+    let files = lab.shell_at(Host1, "pbx1", LIST_FILES);
+    let mac = lab.server("pbx1")["mac"].clone();
     let folder = Scratch::new("export");
     let archive = folder.path().join("pbx1.tar.zst");
     lab.run_at(Host2, &format!("server export pbx1 --out {}", archive.display()));
@@ -172,13 +173,15 @@ fn check_with_tar(archive: &Path) {
 }
 
 fn a_damaged_archive_makes_no_server(lab: &Lab, archive: &Path) {
-    let (whole, bad) = (fs::read(archive).unwrap(), archive.with_file_name("bad.tar.zst"));
+    let whole = fs::read(archive).unwrap();
+    let bad = archive.with_file_name("bad.tar.zst");
     let changed_at = |place: usize| {
         let mut bytes = whole.clone();
         bytes[place] ^= 0x10;
         bytes
     };
-    let (half, last) = (whole.len() / 2, whole.len() - 1);
+    let half = whole.len() / 2;
+    let last = whole.len() - 1;
     for bytes in
         [whole[..half].to_vec(), whole[..last].to_vec(), changed_at(half), changed_at(last), b"text".to_vec()]
     {

@@ -29,7 +29,8 @@ fn answers(lab: &Lab, server: &'static str) -> bool {
         let before = lab.cluster.dropped(Host1);
         let ask = move || {
             let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-            let (from, port) = (office(), socket.local_addr().unwrap().port());
+            let from = office();
+            let port = socket.local_addr().unwrap().port();
             let request = format!(
                 "REGISTER sip:{server} SIP/2.0\r\nVia: SIP/2.0/UDP {from}:{port};branch=z9hG4bK{port}\r\n\
                  From: <sip:100@{server}>;tag=1\r\nTo: <sip:100@{server}>\r\nCall-ID: {port}\r\nCSeq: 1 REGISTER\r\n\
@@ -54,8 +55,8 @@ fn guess(lab: &Lab, account: u32) {
         requests: 60,
         give_up: Duration::from_secs(1),
     };
-    let (target, words) =
-        (format!("{OWN}:5060").parse().unwrap(), Wordlist::Numbers { first: 1_000, digits: 4 });
+    let target = format!("{OWN}:5060").parse().unwrap();
+    let words = Wordlist::Numbers { first: 1_000, digits: 4 };
     let options = GuessOptions { attack, target, account: account.to_string(), wordlist: words, tool: Tool::Fpbx };
     thread_in(&lab.cluster.network, Office, move || guess::run(&options, &Stop::new()).unwrap())
         .join()

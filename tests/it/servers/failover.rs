@@ -30,8 +30,8 @@ impl Lab {
     /// Waits until this host, and no other beside the server's own, has recovery points of `pbx1`.
     fn wait_until_copied_to(&self, place: DemoNamespace) {
         wait_for(2, &format!("the copy is on {place}"), || {
-            let (own, mut points) =
-                (self.listed("pbx1")["host"].clone(), self.cluster.items(Host3, "/vps/pbx1/points"));
+            let own = self.listed("pbx1")["host"].clone();
+            let mut points = self.cluster.items(Host3, "/vps/pbx1/points");
             points.retain(|point| point["kind"] == "replica" && point["host"]["name"] != own["name"]);
             !points.is_empty() && points.iter().all(|point| point["host"]["name"] == place.name())
         });

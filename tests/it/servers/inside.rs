@@ -53,7 +53,8 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     let test = "a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_host";
     let Some(lab) = Lab::start(test) else { return };
     let scratch = Scratch::new("inside");
-    let (archive, here) = (pack_image(scratch.path()), scratch.path().display().to_string());
+    let archive = pack_image(scratch.path());
+    let here = scratch.path().display().to_string();
     lab.refused(&format!("image add pbx {here}/cut.tar.gz"), 2, "cut short");
     lab.run(&format!("image add pbx {archive}"));
     lab.refused("server add pbx1 --image pbx", 2, "--ssh-key");
@@ -126,7 +127,8 @@ fn a_new_password_reaches_root_and_no_record(lab: &Lab) {
 fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here: &Path) {
     fs::create_dir_all(here.join("conf/deep")).unwrap();
     fs::write(here.join("conf/deep/ä b"), "text").unwrap();
-    let (conf, back) = (here.join("conf"), here.join("back"));
+    let conf = here.join("conf");
+    let back = here.join("back");
     lab.run_at(Host3, &format!("server cp {} pbx1:/tmp", conf.display()));
     lab.run_at(Host3, &format!("server cp pbx1:/tmp/conf {}", back.display()));
     assert_eq!(fs::read_to_string(back.join("deep/ä b")).unwrap(), "text");

@@ -121,7 +121,8 @@ fn strike_inside_a_routine_copy(lab: &mut Lab, strike: impl FnOnce(&mut Lab)) ->
     wait_until("no copy is at work", || !is_copying(lab));
     lab.inside("pbx1", &format!("head -c {NOISE_MIB}m /dev/urandom >/noise; sync -f /noise"));
     let data = (newest_copy_of_noise(lab), fs::read(lab.file("pbx1", "noise")).unwrap());
-    let (known, points) = (tasks(lab).len(), point_ids(lab));
+    let known = tasks(lab).len();
+    let points = point_ids(lab);
     lab.cluster.network.shape(Host2, SLOW_MBPS).unwrap();
     lab.run("replication run default_copies --no-wait");
     lab.run("replication resume default_copies");

@@ -282,7 +282,8 @@ impl Lab {
             keep_alive: None,
             spread: Duration::ZERO,
         };
-        let (stop, (registered, heard)) = (Stop::new(), std::sync::mpsc::channel());
+        let stop = Stop::new();
+        let (registered, heard) = std::sync::mpsc::channel();
         let inside = stop.clone();
         let phone = thread_in(&self.cluster.network, DemoNamespace::Office, move || {
             office::run(&options, &inside, |stats| registered.send(stats.registered).unwrap_or_default())
@@ -355,7 +356,8 @@ impl Lab {
     pub(super) fn file(&self, name: &str, file: &str) -> PathBuf {
         let server = self.server(name);
         let place = READY.into_iter().find(|place| server["host"]["name"] == place.name()).unwrap();
-        let (pool, id) = (self.pool(place), server["id"].as_str().unwrap());
+        let pool = self.pool(place);
+        let id = server["id"].as_str().unwrap();
         let volume =
             self.subvolumes(place).into_iter().find(|path| path.contains(id) && path.contains("/volumes/"));
         pool.join(volume.unwrap()).join("rootfs").join(file)

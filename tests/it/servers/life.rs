@@ -15,8 +15,8 @@ use crate::support::{output_of, thread_in, wait_until};
 
 /// Guesses passwords at a server from this address until the guesses get no answer.
 pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
-    let (source, target) =
-        (SocketAddr::new(source.parse().unwrap(), 0), SocketAddr::new(victim.parse().unwrap(), 5060));
+    let source = SocketAddr::new(source.parse().unwrap(), 0);
+    let target = SocketAddr::new(victim.parse().unwrap(), 5060);
     let attack = AttackOptions {
         source,
         pace: Duration::from_millis(10),
@@ -119,7 +119,8 @@ fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
         lab.rows("server clone main copy --exclude-from-backup next")[0]["servers"][0]["name"],
         "copy"
     );
-    let (original, clone) = (lab.server("main"), lab.server("copy"));
+    let original = lab.server("main");
+    let clone = lab.server("copy");
     assert!(clone["address"] == free && clone["running_mac"] != original["running_mac"], "{clone}");
     lab.register_at(free.as_str().unwrap());
 }

@@ -95,7 +95,8 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
     lab.run("customer set acme --servers 7");
     let start = Barrier::new(200);
     let create = |number: usize| {
-        let (place, name) = (DemoNamespace::HOSTS[number % 3], format!("s{number}"));
+        let place = DemoNamespace::HOSTS[number % 3];
+        let name = format!("s{number}");
         let body = json!({ "name": name, "partition": "acme", "memory_bytes": 16 << 20, "start": false });
         let request = Request { method: "POST", path: "/vps", key: &name, body: &body };
         let mut ended = (0, String::new());

@@ -33,7 +33,8 @@ enum Disruption {
 impl Machines {
     /// The machine boots from an ISO that the other host has added.
     fn start(test: &str) -> Option<Self> {
-        let (mut lab, folder) = (Lab::bare(test)?, Scratch::new(test));
+        let mut lab = Lab::bare(test)?;
+        let folder = Scratch::new(test);
         lab.without_default_copies(
             "A failover from a host that is cut off would boot the machine a second time.",
         );

@@ -129,7 +129,8 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     lab.run("replication run offsite");
     assert_eq!(replicas()[1..], *std::slice::from_ref(&oldest), "the whole point stays");
 
-    let (since, lost) = (lab.server("pbx1")["since"].clone(), delete_newest());
+    let since = lab.server("pbx1")["since"].clone();
+    let lost = delete_newest();
     // The host may also find the loss by itself before the command does.
     let (code, said) = lab.attempt(Host1, &format!("server takeover pbx1 --to host2 --point {lost}"));
     assert!(code != 0 && lab.server("pbx1")["since"] == since, "{said}");

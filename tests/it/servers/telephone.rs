@@ -207,7 +207,8 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
 #[test]
 fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
     if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {
-        let (folder, steps) = (env::temp_dir(), "copy kill-host bring-back");
+        let folder = env::temp_dir();
+        let steps = "copy kill-host bring-back";
         real_systems::run(&[&format!("../faults/month.py --customers 1 --dir {} {steps}", folder.display())]);
     }
 }

@@ -63,7 +63,10 @@ fn find_init(id: &str) -> Option<PathBuf> {
 
 /// Adds up all runs of a server until the channel closes.
 fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
-    let (mut runs, mut times, mut init, mut looked) = (BTreeMap::new(), [0.0; 2], None, Instant::now());
+    let mut runs = BTreeMap::new();
+    let mut times = [0.0; 2];
+    let mut init = None;
+    let mut looked = Instant::now();
     while until.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
         let hours = std::mem::replace(&mut looked, Instant::now()).elapsed().as_secs_f64() / 3_600.0;
         init = init.or_else(|| find_init(id)).and_then(|process| {
@@ -99,7 +102,8 @@ fn work(lab: &Lab, month: Month, minutes: u32) {
         io::copy(&mut io::Read::take(&stream, 3_000_000), &mut &stream).unwrap();
     });
     let before = billed(lab, month, "sent_bytes");
-    let (office, compute) = (Office.ipv4().unwrap(), "head -c 400000000 /dev/zero | sha256sum");
+    let office = Office.ipv4().unwrap();
+    let compute = "head -c 400000000 /dev/zero | sha256sum";
     let script = format!(
         "{compute}; sleep {}; head -c 3000000 /dev/zero | nc {office} {port} >/dev/null",
         60 * minutes
@@ -143,7 +147,8 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     lab.run(
         "server add pbx --customer acme --host host2 --network LAN --template registrar --grace 1 --no-start",
     );
-    let (id, (watching, ended)) = (lab.server("pbx")["id"].as_str().unwrap().to_owned(), mpsc::channel());
+    let id = lab.server("pbx")["id"].as_str().unwrap().to_owned();
+    let (watching, ended) = mpsc::channel();
     let kernel = thread::spawn(move || watch(&id, &ended));
     lab.run("server start pbx");
     work(&lab, month, minutes);

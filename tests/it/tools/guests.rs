@@ -28,7 +28,8 @@ impl Guest {
     /// Creates the namespace with a link to the network's bridge and the addresses 10.77.`digits`.1
     /// and fd77:`digits`::1. [`add_routes`] lets the hosts reach it.
     pub(super) fn connect(network: &Namespaces, digits: u8) -> Self {
-        let (wire, link) = (network.name(DemoNamespace::Wire), format!("to-guest{digits}"));
+        let wire = network.name(DemoNamespace::Wire);
+        let link = format!("to-guest{digits}");
         let name = format!("{wire}-guest{digits}");
         ip(&["netns", "add", &name]);
         // Created first, so that the namespace is deleted even if a later step fails.

@@ -139,7 +139,8 @@ fn follow<'a>(
 /// Names, numbers, `::`, `->` and single signs; no comments, texts and lifetimes.
 fn tokens(text: &str) -> Vec<String> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let (mut found, mut rest) = (Vec::new(), text);
+    let mut found = Vec::new();
+    let mut rest = text;
     while let Some(first) = rest.chars().next() {
         let length = if rest.starts_with("//") {
             rest.find('\n').unwrap_or(rest.len())
@@ -207,7 +208,10 @@ fn children(tokens: &[String]) -> BTreeSet<&str> {
 /// Every path to something of this crate, from its root on, whether imported or written out.
 fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
     let children = children(tokens);
-    let (mut found, mut here, mut depth, mut inline) = (Vec::new(), place.clone(), 0, Vec::new());
+    let mut found = Vec::new();
+    let mut here = place.clone();
+    let mut depth = 0;
+    let mut inline = Vec::new();
     let mut at = 0;
     while let Some(token) = tokens.get(at) {
         let before = at.checked_sub(1).map_or("", |before| tokens[before].as_str());

@@ -23,7 +23,8 @@ fn session(number: usize, now: Instant) -> LoginSession {
 }
 
 fn with_one() -> (Sessions, Instant) {
-    let (mut sessions, start) = (Sessions::default(), Instant::now());
+    let mut sessions = Sessions::default();
+    let start = Instant::now();
     sessions.open(session(0, start), &[], start);
     (sessions, start)
 }
@@ -32,7 +33,8 @@ fn with_one() -> (Sessions, Instant) {
 fn a_session_has_a_source_as_long_as_it_lives() {
     let (mut sessions, start) = with_one();
     assert_eq!(sessions.sources(start), BTreeSet::new(), "the session was not used yet");
-    let (one, two) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
+    let one = IpAddr::from([192, 0, 2, 1]);
+    let two = IpAddr::from([192, 0, 2, 2]);
     sessions.used_from(id(0), Some(one));
     sessions.used_from(id(0), Some(two));
     assert_eq!(sessions.sources(start), BTreeSet::from([two]));
@@ -50,7 +52,8 @@ fn a_session_ends_after_an_hour_without_use() {
 
 #[test]
 fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes() {
-    let ((mut sessions, start), mut reports) = (with_one(), 0);
+    let (mut sessions, start) = with_one();
+    let mut reports = 0;
     for passed in (1..720).map(|minutes| SECOND * 60 * minutes) {
         assert!(sessions.touch(id(0), DAWN.after(passed), start + passed).is_some(), "{passed:?}");
         reports += sessions.take_used().len();
@@ -80,7 +83,8 @@ fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
 
 #[test]
 fn the_session_unused_for_longest_makes_room() {
-    let (mut sessions, mut now) = (Sessions::default(), Instant::now());
+    let mut sessions = Sessions::default();
+    let mut now = Instant::now();
     for number in 0..=MOST_OF_PROVIDER {
         now += SECOND;
         sessions.open(session(number, now), &[], now);
@@ -92,9 +96,12 @@ fn the_session_unused_for_longest_makes_room() {
 
 #[test]
 fn customers_displace_neither_the_provider_nor_a_quieter_customer() {
-    let (mut sessions, mut now, mut opened) = (Sessions::default(), Instant::now(), 0);
+    let mut sessions = Sessions::default();
+    let mut now = Instant::now();
+    let mut opened = 0;
     let mut open = |customers: &[String]| {
-        (opened, now) = (opened + 1, now + Duration::from_millis(1));
+        opened = opened + 1;
+        now = now + Duration::from_millis(1);
         sessions.open(session(opened, now), customers, now);
         id(opened)
     };

@@ -37,7 +37,8 @@ impl ComputeView<'_> {
         let task = self.compute.update_in(batch, subject.id)?;
         let at_work = batch.items.get(&subject.id)?.task.and_then(|id| self.compute.task(id));
         let at_work = at_work.filter(|task| task.end.is_none());
-        let (run, is_kept) = (task.command_run(), self.compute.snapshot_before(task).is_some());
+        let run = task.command_run();
+        let is_kept = self.compute.snapshot_before(task).is_some();
         Some(BatchRowUpdate {
             changed_nothing: task.has_changed_nothing(),
             task_kind: at_work.map(|task| task.work.name().into()),
@@ -53,7 +54,8 @@ impl ComputeView<'_> {
             Vec::from_iter(batch.subjects.iter().map(|subject| (state_of(batch, subject), subject)));
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
-        let (failed, cancelled) = (count(BatchRowState::Failed), count(BatchRowState::Cancelled));
+        let failed = count(BatchRowState::Failed);
+        let cancelled = count(BatchRowState::Cancelled);
         let rows = pages.page(self.views, self.now, (all.clone(), page), |(_, subject)| subject.id);
         Batch {
             id: batch.order.batch.to_string(),

@@ -93,7 +93,8 @@ pub(crate) fn forgotten_line(line: read::StaleDevice<'_>) -> ForgottenLine {
 }
 
 pub(crate) fn customer_list_entry((network, entry): (IpNet, &CustomerEntry)) -> CustomerListEntry {
-    let (since, until) = (entry.since.into(), entry.until.map(Time::from));
+    let since = entry.since.into();
+    let until = entry.until.map(Time::from);
     CustomerListEntry { network: network_text(network), since, until, note: entry.note.visible() }
 }
 

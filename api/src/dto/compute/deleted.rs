@@ -8,7 +8,8 @@ use super::ComputeView;
 
 impl ComputeView<'_> {
     pub(crate) fn deleted_server(self, kept: &KeptServer) -> DeletedServer {
-        let (point, owner) = (self.compute.point_of_kept(kept), self.compute.removed_owner_of(kept.server.id));
+        let point = self.compute.point_of_kept(kept);
+        let owner = self.compute.removed_owner_of(kept.server.id);
         DeletedServer {
             id: kept.server.id.to_string(),
             name: kept.server.profile.name.clone(),

@@ -69,11 +69,13 @@ impl ComputeView<'_> {
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
     pub(super) fn lease_wait(self, task: &Task) -> Option<(TaskWait, String)> {
-        let (server, host) = (self.compute.server(task.server()?)?, task.at.host);
+        let server = self.compute.server(task.server()?)?;
+        let host = task.at.host;
         let is_waiting = matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
             && self.compute.has_lease(server)
             && (self.compute.may_lapse(task) || task.is_before(Step::Stop));
-        let (name, end) = (self.host_name(host), self.compute.lease_end(server));
+        let name = self.host_name(host);
+        let end = self.compute.lease_end(server);
         let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
         let code = match self.long_lease_until(host).filter(|_| !is_claimed) {
             _ if !is_waiting => return None,
@@ -99,7 +101,8 @@ impl ComputeView<'_> {
             }
         };
         let seconds = latest.since(self.now).as_secs().max(1);
-        let ((wait, cause), left) = (wait_for_host(code, name), format_seconds(seconds));
+        let (wait, cause) = wait_for_host(code, name);
+        let left = format_seconds(seconds);
         let sentence = match until {
             Some(end) => {
                 format!("{cause}; the takeover waits {left} for the end of the lease, until {}", moment(end))

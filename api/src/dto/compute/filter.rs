@@ -23,7 +23,8 @@ impl ComputeView<'_> {
     }
 
     fn command_that_allows(self, server: &decide::Server, packet: Filtered) -> Option<String> {
-        let (name, customer) = (&server.profile.name, &server.profile.customer);
+        let name = &server.profile.name;
+        let customer = &server.profile.customer;
         Some(match packet {
             Filtered::Mac(_) | Filtered::Address(_) => {
                 format!("palisade server set {name} --allow-address {}", packet.value()?)

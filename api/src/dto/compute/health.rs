@@ -58,7 +58,8 @@ impl<'a> ComputeView<'a> {
 
     fn row(self, server: &'a Server, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
         use ServerState::{Failed, KeepsEnding, Moving, NotAnswering, OffNetwork, Paused, Unknown};
-        let (state, copied_at) = (self.true_state(server), self.copied_at(server));
+        let state = self.true_state(server);
+        let copied_at = self.copied_at(server);
         let service = self.health_of(server).filter(|_| server.is_on).map(|seen| &seen.service);
         let is_down = server.is_on
             && (matches!(state, Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown)
@@ -126,9 +127,11 @@ pub(crate) fn health_of_rows<'a>(
     rows: impl IntoIterator<Item = &'a ServerRow<'a>>,
     failing_over: &BTreeSet<ServerId>,
 ) -> Health {
-    let (mut sum, mut alerts) = (Health { safe: true, ..Health::default() }, BTreeSet::new());
+    let mut sum = Health { safe: true, ..Health::default() };
+    let mut alerts = BTreeSet::new();
     for row in rows {
-        let (is_on, is_down) = (row.server.is_on, row.has(&ServerTrouble::Down));
+        let is_on = row.server.is_on;
+        let is_down = row.has(&ServerTrouble::Down);
         let stays_down = is_on && !failing_over.contains(&row.server.id);
         sum.servers += 1;
         sum.running += usize::from(is_on && !is_down);

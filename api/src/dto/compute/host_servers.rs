@@ -25,7 +25,8 @@ impl<'a> ComputeView<'a> {
         let dependents = self.compute.dependents_of(host).into_iter().filter(|(server, ..)| is_seen(server));
         let dependent = |(server, address, why): (&Server, IpAddr, Dependence)| {
             let (detail, remedy) = self.dependence_text(host, server, address, why);
-            let (code, address) = (why.name().into(), address.to_string());
+            let code = why.name().into();
+            let address = address.to_string();
             HostDependent {
                 server: server.id.to_string(),
                 name: server.profile.name.clone(),

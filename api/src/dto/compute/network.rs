@@ -71,7 +71,8 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
-        let (compute, fault) = (self.compute, event::HostFault::Uplink(network.name.clone()));
+        let compute = self.compute;
+        let fault = event::HostFault::Uplink(network.name.clone());
         let shown = |host| {
             let is_heard = compute.down_since(host).is_none();
             let path = compute.path_of(host, &network.name).filter(|_| is_heard);
@@ -140,7 +141,8 @@ impl ComputeView<'_> {
         let cut_off =
             hosts_for_servers(self.views).filter(|host| self.compute.fault_since(*host, &fault).is_some());
         let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
-        let (services, policy) = (self.compute.services_of(network), self.compute.policy_of(network));
+        let services = self.compute.services_of(network);
+        let policy = self.compute.policy_of(network);
         let next_free = self.compute.free_address(network, hosts, &self.views.endpoints);
         let routing = self.compute.routing_of(network);
         let not_routing =

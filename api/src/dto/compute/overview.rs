@@ -74,7 +74,8 @@ impl ComputeView<'_> {
         cluster: &ClusterView,
         rights: &Rights,
     ) -> HostUsage {
-        let (mut death, capacity) = (forecast(self.hosting, cluster, host), self.compute.capacity_of(host));
+        let mut death = forecast(self.hosting, cluster, host);
+        let capacity = self.compute.capacity_of(host);
         death.outcomes.retain(|(server, _)| sees(rights, server));
         let rows = self.rows(self.compute.servers_at(host).filter(|server| sees(rights, server)));
         HostUsage {

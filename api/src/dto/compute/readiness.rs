@@ -168,7 +168,8 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn defaults_effect(self, change: &DefaultsChange, rights: &Rights) -> DefaultsEffect {
-        let (after, is_chosen) = (self.compute.defaults_after(change), self.defaults().chosen);
+        let after = self.compute.defaults_after(change);
+        let is_chosen = self.defaults().chosen;
         let seen = self.compute.servers().filter(|server| sees(rights, server));
         let servers = Vec::from_iter(seen.map(|server| (server, self.compute.safety_under(&after, server))));
         let changes = |has: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {

@@ -56,9 +56,12 @@ impl ComputeView<'_> {
     }
 
     fn settings_and_state(self, server: &decide::Server) -> Server {
-        let (profile, primary, state) = (&server.profile, server.profile.addresses().next(), self.true_state(server));
+        let profile = &server.profile;
+        let primary = server.profile.addresses().next();
+        let state = self.true_state(server);
         let off_network = self.off_network(server).filter(|_| state == ServerState::OffNetwork);
-        let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
+        let options = &profile.options;
+        let is_container = profile.engine == event::EngineKind::Lxc;
         Server {
             id: server.id.to_string(),
             name: profile.name.clone(),
@@ -137,7 +140,8 @@ impl ComputeView<'_> {
         let mut service =
             self.health_of(server).filter(|_| server.is_on).map(|seen| seen.service.clone()).unwrap_or_default();
         if *state == ServerState::OffNetwork && service.state != ServiceState::Unknown {
-            (service.state, service.failing) = (ServiceState::Silent, Vec::new());
+            service.state = ServiceState::Silent;
+            service.failing = Vec::new();
         }
         service
     }

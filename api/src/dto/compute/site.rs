@@ -94,7 +94,8 @@ impl<'a> ComputeView<'a> {
     fn server_of_source(self, newest: &event::RecoveryPoint, policy: &SourcePolicy) -> SiteServer {
         let theirs = self.compute.spec_at_source(newest);
         let lost = self.compute.lost_in_takeover(&theirs, policy);
-        let (points, here) = (|| self.compute.points_from_site(newest.server), self.compute.server(newest.server));
+        let points = || self.compute.points_from_site(newest.server);
+        let here = self.compute.server(newest.server);
         let reported = self.compute.reported_state_of(newest.server);
         SiteServer {
             id: newest.server.to_string(),
@@ -139,7 +140,8 @@ impl<'a> ComputeView<'a> {
             held_until: Time::from(*until),
             check: self.restore_test_result(point).map(|check| check.state),
         });
-        let (quota_bytes, used_bytes) = (policy.quota_bytes, self.compute.bytes_of_source(source));
+        let quota_bytes = policy.quota_bytes;
+        let used_bytes = self.compute.bytes_of_source(source);
         SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len(), as_of: 0 }
     }
 

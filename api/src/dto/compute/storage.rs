@@ -50,7 +50,8 @@ impl ComputeView<'_> {
 
     fn virtualization_warning(self, host: HostId, capabilities: &HostCapabilities) -> Option<String> {
         (!capabilities.virtualization.is_active()).then(|| {
-            let (name, reason) = (self.host_name(host), escape_for_display(&capabilities.virtualization.to_string()));
+            let name = self.host_name(host);
+            let reason = escape_for_display(&capabilities.virtualization.to_string());
             format!(
                 "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is disabled \
                  for VPSs on this host."

@@ -45,7 +45,8 @@ pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
 impl<'a> ComputeView<'a> {
     pub(crate) fn task(self, task: &decide::Task) -> Task {
         let progress = self.progress.iter().find(|(id, _)| *id == task.id && task.end.is_none());
-        let (progress, profile) = (progress.map(|(_, progress)| progress), task.profile.as_ref());
+        let progress = progress.map(|(_, progress)| progress);
+        let profile = task.profile.as_ref();
         let transfer = task.transfers().max_by_key(|transfer| transfer.rate.bytes);
         let live = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
         let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));

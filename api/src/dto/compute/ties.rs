@@ -33,7 +33,8 @@ impl ComputeView<'_> {
             (kind, self.compute.subject_of(point).name)
         });
         let volumes = ties.abandoned.iter().map(|(_, spec)| (TieKind::LeftBehind, spec.name.clone()));
-        let (copies, mut all) = (Vec::from_iter(copies.chain(volumes)), Vec::new());
+        let copies = Vec::from_iter(copies.chain(volumes));
+        let mut all = Vec::new();
         for (kind, one, many) in COPIES {
             let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
             copies

@@ -43,7 +43,8 @@ fn row_of_server(
     ServerUsage { subject, usage, .. }: &ServerUsage,
     down: Downtime,
 ) -> UsageRow {
-    let (server, server_id) = (Some(subject.name.clone()), Some(subject.id.to_string()));
+    let server = Some(subject.name.clone());
+    let server_id = Some(subject.id.to_string());
     UsageRow { server, server_id, ..usage_row(book, subject, *usage, down) }
 }
 

@@ -64,7 +64,8 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let asked: ExportQuery = call.query()?;
     let resumed = call.request.header(LAST_EVENT_ID).map(parse_last_id).transpose()?;
     query.from = query.from.max(resumed.or(asked.from.map(LogIndex::new)).unwrap_or_default());
-    let (verified_credential, slot) = (call.verified_credential()?, call.stream_slot()?);
+    let verified_credential = call.verified_credential()?;
+    let slot = call.stream_slot()?;
     let (contents, format) = if asked.format.as_deref() == Some("proof") {
         (Contents::Proof(proof(&call, query, &asked)?), Format::Jsonl)
     } else {

@@ -31,14 +31,16 @@ async fn add_address(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn change_address(mut call: Call) -> Result<Response, ApiError> {
-    let (server, old) = (call.server().await?, address_from_path(&call)?);
+    let server = call.server().await?;
+    let old = address_from_path(&call)?;
     let PutServerAddress { network, address } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
     give_address(call, ComputeCommand::ChangeAddress(server, old, request)).await
 }
 
 async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
-    let (server, address) = (call.server().await?, address_from_path(&call)?);
+    let server = call.server().await?;
+    let address = address_from_path(&call)?;
     call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(server, address)).await
 }
 

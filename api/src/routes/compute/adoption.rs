@@ -43,7 +43,8 @@ const ADOPTED: &str = "adopted";
 async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostAdoption { path, host, name } = call.json().await?;
     require_all_customers(call.rights()?)?;
-    let (app, write) = (call.app.clone(), call.write()?);
+    let app = call.app.clone();
+    let write = call.write()?;
     let host = named_or_local_host(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
     call.catch_up_with_log().await;
@@ -85,7 +86,8 @@ fn is_at(pool: &Pool, path: &str) -> bool {
 async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
     require_all_customers(call.rights()?)?;
     call.catch_up_with_log().await;
-    let (app, pool) = (call.app.clone(), call.path_value("name").to_owned());
+    let app = call.app.clone();
+    let pool = call.path_value("name").to_owned();
     let place = PoolRef { host: named_or_local_host(&app, host)?, pool };
     if app.ports.reads.views().compute.pool(&place).is_none() {
         return Err(Refused::NotFound("pool", place.pool).into());
@@ -114,7 +116,8 @@ struct HoldingQuery {
 async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
     let HoldingQuery { host } = call.query()?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
-    let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
+    let now = call.app.ports.reads.now();
+    let views = call.app.ports.reads.views();
     let items = holdings.iter().map(|held| AdoptionCandidate { compute: &views.compute, place: &place, held }.shown());
     respond::json(StatusCode::OK, &List::whole(items.collect(), views.applied(), now))
 }
@@ -211,7 +214,8 @@ impl<'a> AdoptionCandidate<'a> {
     }
 
     fn shown(self) -> dto::Holding {
-        let (spec, nics) = (self.spec(), self.manifest().into_iter().flat_map(|manifest| &manifest.nics));
+        let spec = self.spec();
+        let nics = self.manifest().into_iter().flat_map(|manifest| &manifest.nics);
         let mut networks =
             Vec::from_iter(nics.flat_map(|nic| &nic.addresses).map(|address| self.network(address)));
         networks.dedup();
@@ -250,7 +254,9 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let PostHolding { host, name, memory_bytes, network, isolated, start, keep_settings } =
         call.json().await?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
-    let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
+    let app = call.app.clone();
+    let write = call.write()?;
+    let typed = call.path_value("id").to_owned();
     let held = holdings.iter().find(|held| ServerId::parse(&typed) == Some(held.server));
     let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
     let (mut spec, is_new_server, left_behind, mut index) = {
@@ -258,7 +264,8 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         let found = AdoptionCandidate { compute: &views.compute, place: &place, held };
         (found.spec(), found.has_volume() && !found.is_known(), found.has_old_volume(), views.applied())
     };
-    (spec.name, spec.memory_bytes) = (name.unwrap_or(spec.name), memory_bytes.unwrap_or(spec.memory_bytes));
+    spec.name = name.unwrap_or(spec.name);
+    spec.memory_bytes = memory_bytes.unwrap_or(spec.memory_bytes);
     let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
     // The server comes first: its labelled snapshots would become backups without it.
     if is_new_server {
@@ -312,7 +319,8 @@ fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundRecoveryPoint
     for point in copies.iter().filter_map(|copy| compute.point(copy.server, copy.point, place)) {
         if let SnapshotPurpose::Backup(dataset) = &point.purpose {
             listed.backups += 1;
-            (listed.dataset, listed.newest_backup) = (Some(dataset.clone()), Some(point.id.to_string()));
+            listed.dataset = Some(dataset.clone());
+            listed.newest_backup = Some(point.id.to_string());
         } else {
             listed.snapshots += 1;
         }

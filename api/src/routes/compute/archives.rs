@@ -58,7 +58,8 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     }
     let visit = ServerAccess::of_server(&mut call).await?;
     let (pool, manifest) = {
-        let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
+        let cluster = visit.app.ports.engines.cluster();
+        let views = visit.app.ports.reads.views();
         let gone = || Refused::NotFound("virtual server", visit.server().to_string());
         let server = views.compute.server(visit.server()).ok_or_else(gone)?;
         (server.place.pool.clone(), Manifests { compute: &views.compute, cluster }.of_server(server))
@@ -72,7 +73,9 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
 async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let point = {
-        let (views, rights, typed) = (call.app.ports.reads.views(), call.rights()?, call.path_value("point"));
+        let views = call.app.ports.reads.views();
+        let rights = call.rights()?;
+        let typed = call.path_value("point");
         let id = find_point(&views, rights, typed)?;
         let server = views.compute.points().find(|point| point.id == id).map(|point| point.server.to_string());
         readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
@@ -83,11 +86,12 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
 async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, ApiError> {
     let visit = ServerAccess::new(&mut call, point.server, point.profile.customer.clone(), point.place.host)?;
     let manifest = {
-        let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
+        let cluster = visit.app.ports.engines.cluster();
+        let views = visit.app.ports.reads.views();
         Box::new(Manifests { compute: &views.compute, cluster }.of_point(&point))
     };
-    let (name, pool) =
-        (format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string()), point.place.pool.clone());
+    let name = format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string());
+    let pool = point.place.pool.clone();
     visit.record(GuestAccess::Export(Some(point.id))).await?;
     let request = match visit.repository_of(&point).await? {
         Some(access) => SessionRequest::Repository(access, RepositorySession::Export(pool, manifest)),
@@ -176,7 +180,9 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let new = incoming_server(&query, manifest.as_ref(), nic.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
-    let (app, write, given) = (call.app.clone(), call.write()?, new.spec.clone());
+    let app = call.app.clone();
+    let write = call.write()?;
+    let given = new.spec.clone();
     let original = manifest.as_ref().map(|other_manifest| other_manifest.id);
     let import =
         Box::new(NewImport { new, host, pool: query.pool, original, with_trunks: query.with_trunks });

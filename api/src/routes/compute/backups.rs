@@ -62,7 +62,8 @@ fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
 
 async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (now, sees_all) = (context.now(), call.rights()?.reaches_all());
+    let now = context.now();
+    let sees_all = call.rights()?.reaches_all();
     context.json(&context.view(|views| {
         let is_seen = |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
         let items = views
@@ -142,7 +143,9 @@ struct BackupListQuery {
 async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let BackupListQuery { dataset, server, page, per } = call.query()?;
-    let (page, rights, now) = (page::parse(page, per)?, call.rights()?, context.now());
+    let page = page::parse(page, per)?;
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
         if let Some(name) = dataset.as_deref().filter(|name| views.compute.dataset(name).is_none()) {
             let advice = format!("there is no dataset {}; `palisade backup dataset list` shows them", super::quoted(name));
@@ -186,7 +189,8 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
     let nic = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
-    let (app, customer) = (call.app.clone(), customer.as_deref().map(plain_name));
+    let app = call.app.clone();
+    let customer = customer.as_deref().map(plain_name);
     let given =
         app.ports.reads.views().compute.points().find(|recovery_point| recovery_point.id == point).map(|recovery_point| recovery_point.profile.clone());
     let command = match (keep_settings, NewRestore { point, name, nic, with_trunks, customer }) {

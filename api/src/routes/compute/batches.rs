@@ -53,7 +53,8 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError
         );
         return Err(ApiError::invalid_field("vps", advice));
     }
-    let (rights, views) = (call.rights()?, call.app.ports.reads.views());
+    let rights = call.rights()?;
+    let views = call.app.ports.reads.views();
     let own = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
     let named = BTreeMap::from_iter(own.map(|server| (&server.profile.name, server.id)));
     typed
@@ -78,7 +79,9 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         to: to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?,
         idle_seconds: idle_deadline(PostWhenIdle { when_idle, deadline_seconds: form.deadline_seconds })?,
     };
-    let (servers, write, app) = (find_servers(&call, &form.servers)?, call.write()?, call.app.clone());
+    let servers = find_servers(&call, &form.servers)?;
+    let write = call.write()?;
+    let app = call.app.clone();
     // A customer pays as for a request about each server.
     if !call.rights()?.reaches(SYSTEM) {
         servers.iter().skip(1).try_for_each(|_| call.charge_audit_record())?;
@@ -91,7 +94,8 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         None => BatchCommand::Order(work, servers),
     };
     write.submit(&app.ports, CommandBody::compute(ComputeCommand::Batch(asked))).await?;
-    let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+    let now = app.ports.reads.now();
+    let views = app.ports.reads.views();
     let batch = views.compute.batches().rfind(|batch| batch.command == write.id);
     let batch = batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
     respond::json(
@@ -139,9 +143,11 @@ async fn update_command(
 
 async fn show_output(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, typed) = (call.rights()?, call.path_value("vps"));
+    let rights = call.rights()?;
+    let typed = call.path_value("vps");
     let sealed = context.view(|views| {
-        let (server, compute) = (find_server(views, rights, typed)?, &views.compute);
+        let server = find_server(views, rights, typed)?;
+        let compute = &views.compute;
         let task =
             compute.batch(batch_from_path(&call, views)?).and_then(|batch| compute.update_in(batch, server));
         let run = task.filter(|task| compute.snapshot_before(task).is_some()).and_then(Task::command_run);
@@ -164,7 +170,8 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, now) = (call.rights()?, context.now());
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let own = views.compute.batches().rev().filter(|batch| batch.is_shown_to(rights));
         let rows = own.map(|batch| {
@@ -182,7 +189,8 @@ fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError>
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (page, now) = (requested_page(&call)?, context.now());
+    let page = requested_page(&call)?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let batch = views.compute.batch(batch_from_path(&call, views)?);
         Ok::<_, ApiError>(batch.map(|batch| ComputeView::new(views, now).batch(batch, &call.pages, page)))

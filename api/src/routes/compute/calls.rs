@@ -154,7 +154,8 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
         _ => return Err(ApiError::invalid_parameter("call", "give either the id of a call or an account")),
     };
     let answer = ask(request, Scope { server, system }, question).await?;
-    let (call, mut messages) = (answer.calls.into_iter().next().map(|(_, call)| call), answer.messages);
+    let call = answer.calls.into_iter().next().map(|(_, call)| call);
+    let mut messages = answer.messages;
     // A gap says why the call may exist all the same.
     if let Some(id) = id.filter(|_| call.is_none() && answer.gaps.is_empty()) {
         return Err(Refused::NotFound("call", id).into());

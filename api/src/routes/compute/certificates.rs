@@ -89,8 +89,11 @@ fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::C
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (Search { q, page, per }, rights, now) = (call.query()?, call.rights()?, context.now());
-    let (page, part) = (page::parse(page, per)?, plain_dns_name(&q.unwrap_or_default()));
+    let Search { q, page, per } = call.query()?;
+    let rights = call.rights()?;
+    let now = context.now();
+    let page = page::parse(page, per)?;
+    let part = plain_dns_name(&q.unwrap_or_default());
     context.json(&context.view(|views| {
         let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|certificate| row(certificate, rights, now)));
         rows.retain(|certificate| {
@@ -103,7 +106,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (name, rights, now) = (plain_dns_name(call.path_value("name")), call.rights()?, context.now());
+    let name = plain_dns_name(call.path_value("name"));
+    let rights = call.rights()?;
+    let now = context.now();
     let found = context.view(|views| row(views.compute.certificate(&name)?, rights, now));
     context.json(&found.ok_or(Refused::NotFound("certificate for", name))?)
 }
@@ -153,7 +158,8 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     call.catch_up_with_log().await;
-    let (directory, app) = (directory.trim().to_owned(), call.app.clone());
+    let directory = directory.trim().to_owned();
+    let app = call.app.clone();
     let was_inside = |acme_set: &AcmeSet| acme_set.settings.directory == directory && acme_set.settings.may_be_inside;
     let may_be_inside = call.audit_caller()?.credential.is_some_and(|credential| credential.kind == CredentialKind::LocalToken)
         || app.ports.reads.views().compute.acme().is_some_and(was_inside);
@@ -168,7 +174,8 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_names(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (customer, rights) = (short_name(call.path_value("partition")), call.rights()?);
+    let customer = short_name(call.path_value("partition"));
+    let rights = call.rights()?;
     let names = context.view(|views| {
         let is_seen = views.accounts.has_customer(&customer) && rights.reaches(&customer);
         is_seen.then(|| views.compute.certificate_names(&customer).to_vec())
@@ -177,7 +184,7 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn set_names(mut call: Call) -> Result<Response, ApiError> {
-    let (PutCertificateNames { names }, customer) =
-        (call.json().await?, short_name(call.path_value("partition")));
+    let PutCertificateNames { names } = call.json().await?;
+    let customer = short_name(call.path_value("partition"));
     submit(call, CertificateCommand::GiveNames(customer, names)).await
 }

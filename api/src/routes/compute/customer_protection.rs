@@ -95,7 +95,8 @@ struct BlockQuery {
 async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
     let BlockQuery { offices, page, per } = call.query()?;
-    let (page, now) = (page::parse(page, per)?, context.now());
+    let page = page::parse(page, per)?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let mut blocks = CustomerView::new(views, &customer, now).blocks();
         blocks.retain(|block| offices.is_none_or(|wanted| block.has_phones == wanted));
@@ -109,7 +110,8 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
 
 async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
-    let (page, now) = (requested_page(&call)?, context.now());
+    let page = requested_page(&call)?;
+    let now = context.now();
     context.json(&context.view(|views| {
         paginate(
             &call.pages, ComputeView::new(views, now),
@@ -152,7 +154,9 @@ async fn unblock(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
-    let (list, page, now) = (list_of(&call)?, requested_page(&call)?, context.now());
+    let list = list_of(&call)?;
+    let page = requested_page(&call)?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let entries = views.compute.lists_of(&customer).entries(now).filter(|(_, entry)| entry.list == list);
         paginate(
@@ -173,7 +177,8 @@ fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
 }
 
 async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
-    let (customer, list) = (begin_write(&mut call).await?, list_of(&call)?);
+    let customer = begin_write(&mut call).await?;
+    let list = list_of(&call)?;
     let PostCustomerEntries { networks, seconds, note } = call.json().await?;
     if Text::MAX_LENGTH < note.len() {
         return Err(ApiError::invalid_field("note", format!("use at most {} bytes", Text::MAX_LENGTH)));
@@ -193,7 +198,8 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
-    let (customer, list) = (begin_write(&mut call).await?, list_of(&call)?);
+    let customer = begin_write(&mut call).await?;
+    let list = list_of(&call)?;
     let PostCustomerRemoval { networks } = call.json().await?;
     let delisted = CustomerCommand::Delist(list, parse_networks(&networks)?);
     call.submit_compute(StatusCode::OK, ComputeCommand::Customer(customer, delisted)).await

@@ -75,7 +75,9 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
-    let (name, app, within) = (short_name(call.path_value("partition")), call.app.clone(), call.wait());
+    let name = short_name(call.path_value("partition"));
+    let app = call.app.clone();
+    let within = call.wait();
     let is_removal = matches!(command, CustomerCommand::Remove | CustomerCommand::Purge(_));
     let index = call.submit(CommandBody::compute(ComputeCommand::Customer(name.clone(), command))).await?;
     let is_done = |views: &ReadModels| match is_removal {

@@ -62,10 +62,13 @@ async fn server_in_path(call: &mut Call) -> Result<ServerId, ApiError> {
 
 async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (page, rights, now) = (requested_page(&call)?, call.rights()?, context.now());
+    let page = requested_page(&call)?;
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
-        let (mut all, shown) = (Vec::from_iter(own), ComputeView::new(views, now));
+        let mut all = Vec::from_iter(own);
+        let shown = ComputeView::new(views, now);
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
         Ok::<_, ApiError>(
             paginate(&call.pages, shown, (all, page), |kept| kept.server.id)
@@ -107,7 +110,9 @@ async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
 
 async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (page, rights, now) = (requested_page(&call)?, call.rights()?, context.now());
+    let page = requested_page(&call)?;
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let all = removed_customers(views).filter(|_| rights.reaches_all()).collect();
         let shown = ComputeView::new(views, now);
@@ -122,7 +127,8 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let kept = customer_in_path(&mut call).await?;
     let PostUndelete { name } = call.optional_json().await?;
     let name = name.map_or_else(|| kept.name.clone(), |typed| short_name(&typed));
-    let (app, within) = (call.app.clone(), call.wait());
+    let app = call.app.clone();
+    let within = call.wait();
     let undelete = CustomerCommand::Undelete(kept.removed_at, Some(name.clone()));
     let index = call.submit(CommandBody::compute(ComputeCommand::Customer(kept.name, undelete))).await?;
     let is_done = |views: &ReadModels| {

@@ -77,7 +77,8 @@ impl TaskPerServer {
     }
 
     pub(super) fn finish(self) -> HostTasksStarted {
-        let (now, views) = (self.app.ports.reads.now(), self.app.ports.reads.views());
+        let now = self.app.ports.reads.now();
+        let views = self.app.ports.reads.views();
         let tasks = self.tasks.iter().filter_map(|id| views.compute.task(*id));
         let tasks = tasks.map(|task| ComputeView::new(&views, now).task(task)).collect();
         HostTasksStarted { tasks, skipped: self.skipped }

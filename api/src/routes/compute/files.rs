@@ -108,8 +108,8 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
     visit
         .record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) })
         .await?;
-    let (file, cut) =
-        (GuestPath { server: visit.server(), path, is_archive: archive }, call.request.connection.disconnect);
+    let file = GuestPath { server: visit.server(), path, is_archive: archive };
+    let cut = call.request.connection.disconnect;
     if let Some(point) = &point
         && let Some(access) = visit.repository_of(point).await?
     {
@@ -238,7 +238,8 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     if from.is_some() {
         return Err(ApiError::invalid_parameter("from", "a snapshot cannot be changed; leave it out"));
     }
-    let (visit, path) = (ServerAccess::of_server(&mut call).await?, required_path(path)?);
+    let visit = ServerAccess::of_server(&mut call).await?;
+    let path = required_path(path)?;
     let file = GuestPath { server: visit.server(), path: path.clone(), is_archive: archive };
     let request =
         if list_replaced { SessionRequest::ListedUpload(file) } else { SessionRequest::Upload(file) };

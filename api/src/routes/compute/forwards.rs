@@ -21,7 +21,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostServerForward { protocol, ports, to_port, at } = call.json().await?;
-    let (protocol, ports) = (parse_protocol(protocol.as_str())?, parse_ports(&ports)?);
+    let protocol = parse_protocol(protocol.as_str())?;
+    let ports = parse_ports(&ports)?;
     let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
     // Hosts are mostly alike. The one that holds the address checks its own ports too.
     if call.rights()?.reaches(SYSTEM)
@@ -50,7 +51,8 @@ async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
     let (protocol, ports) = name.split_once(':').ok_or_else(|| {
         ApiError::invalid_parameter("name", format!("{} names no forward, such as udp:5060", quoted(name)))
     })?;
-    let (protocol, ports) = (parse_protocol(protocol)?, parse_ports(ports)?);
+    let protocol = parse_protocol(protocol)?;
+    let ports = parse_ports(ports)?;
     call.submit_compute(
         StatusCode::OK,
         ComputeCommand::Routing(RoutingCommand::RemoveForward(server, protocol, ports)),

@@ -40,7 +40,8 @@ fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
 
 /// A forced new cluster removes hosts that still have servers.
 fn removed_host_with_servers(call: &Call) -> Option<HostId> {
-    let (views, typed) = (call.app.ports.reads.views(), call.path_value("host"));
+    let views = call.app.ports.reads.views();
+    let typed = call.path_value("host");
     let named = views
         .hosts
         .rows()
@@ -50,9 +51,11 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (host, rights) = (host_from_path(&call)?, call.rights()?);
+    let host = host_from_path(&call)?;
+    let rights = call.rights()?;
     let is_of_host = |task: &Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
-    let (health, now) = (fetch_calls(&call.app, is_of_host).await, context.now());
+    let health = fetch_calls(&call.app, is_of_host).await;
+    let now = context.now();
     context.json(&context.view(|views| {
         ComputeView { health: &health, ..ComputeView::new(views, now) }.host_servers(host, rights)
     }))
@@ -65,7 +68,8 @@ async fn set_drain(mut call: Call, command: fn(HostId, u32) -> ComputeCommand) -
     request_missing_bridge_reports(&call.app).await;
     let command = command(host, deadline_seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS));
     call.submit(CommandBody::compute(command)).await?;
-    let (reads, now) = (&call.app.ports.reads, call.app.ports.reads.now());
+    let reads = &call.app.ports.reads;
+    let now = call.app.ports.reads.now();
     let shown = ComputeView::new(&reads.views(), now).host_servers(host, call.rights()?);
     respond::json(StatusCode::ACCEPTED, &shown)
 }
@@ -95,7 +99,8 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
             return Ok(ServerAction::LeftOut("it is switched off".to_owned()));
         }
         let to = to.map_or_else(|| takeover_target(shown.compute, server, None), Ok)?;
-        let (server, reason) = (server.id, reason.clone());
+        let server = server.id;
+        let reason = reason.clone();
         Ok(ServerAction::Submit(Box::new(ComputeCommand::Takeover {
             server,
             to,
@@ -153,7 +158,9 @@ async fn start_for_each(
     is_chosen: impl Fn(&Server) -> bool,
     next: impl Fn(ComputeView<'_>, &Server) -> Result<ServerAction, ApiError>,
 ) -> Result<Response, ApiError> {
-    let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
+    let write = call.write()?;
+    let app = call.app.clone();
+    let rights = call.rights()?.clone();
     let mut each = TaskPerServer::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, ServerId)> = {
         let views = app.ports.reads.views();
@@ -164,7 +171,8 @@ async fn start_for_each(
     servers.sort();
     for (_, name, id) in servers {
         let next = {
-            let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+            let now = app.ports.reads.now();
+            let views = app.ports.reads.views();
             let Some(server) = views.compute.server(id).filter(|server| is_chosen(server)) else { continue };
             next(ComputeView::new(&views, now), server)
         };

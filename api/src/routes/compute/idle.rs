@@ -39,7 +39,8 @@ pub(super) async fn fetch_calls(
     is_shown: impl Fn(&Task) -> bool,
 ) -> Vec<(HostId, Arc<HostHealth>)> {
     let hosts: BTreeSet<HostId> = {
-        let (now, compute) = (app.ports.reads.now(), &app.ports.reads.views().compute);
+        let now = app.ports.reads.now();
+        let compute = &app.ports.reads.views().compute;
         let waits = |task: &&Task| (task.awaits_idle() || compute.awaits_phones(task, now)) && is_shown(task);
         compute
             .recent_tasks(now)

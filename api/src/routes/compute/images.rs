@@ -43,7 +43,9 @@ pub(super) fn find_source(views: &ReadModels, rights: &Rights, typed: String) ->
 
 async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
+    let rights = call.rights()?;
+    let page = requested_page(&call)?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let visible = views.compute.images().filter(|added| is_visible(added, rights));
         let shown = ComputeView::new(views, now);
@@ -81,8 +83,8 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
             ServerSource(find_server(&call.app.ports.reads.views(), call.rights()?, &typed)?).named("")
         }
     };
-    let (host, offer) =
-        (named_or_local_host(&call.app, host.as_deref())?, parse_offer(offered_to_all, offered_to)?);
+    let host = named_or_local_host(&call.app, host.as_deref())?;
+    let offer = parse_offer(offered_to_all, offered_to)?;
     call.submit_task(ComputeCommand::AddImage(NewImage { name, source, host, pool, offer })).await
 }
 

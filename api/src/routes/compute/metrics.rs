@@ -30,7 +30,8 @@ struct HistoryQuery {
 
 async fn show_history(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, HistoryQuery { step }) = (call.rights()?, call.query()?);
+    let rights = call.rights()?;
+    let HistoryQuery { step } = call.query()?;
     let (id, host) = context.view(|views| {
         let id = find_server(views, rights, call.path_value("vps"))?;
         Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
@@ -56,7 +57,8 @@ async fn show_load(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (host, HistoryQuery { step }) = (host_from_path(&call)?, call.query()?);
+    let host = host_from_path(&call)?;
+    let HistoryQuery { step } = call.query()?;
     let answers = answering_hosts(&call.app).contains(&host);
     let items = if answers { call.app.ports.resource_metrics.host_history(host, step).await } else { None };
     let complete = items.is_some();

@@ -36,7 +36,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
+    let rights = call.rights()?;
+    let page = requested_page(&call)?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let is_offered = |network: &ServerNetwork| {
             network.customer == SYSTEM

@@ -67,10 +67,12 @@ impl CommandSequence {
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostCustomer { name, display_name, contact, note, quota, admin, server } = call.json().await?;
-    let (mut form, short) = (quota.unwrap_or_default(), short_name(&name));
+    let mut form = quota.unwrap_or_default();
+    let short = short_name(&name);
     let typed = (short != plain_name(&name)).then(|| name.clone());
-    (form.display_name, form.contact, form.note) =
-        (display_name.or(form.display_name).or(typed), contact.or(form.contact), note.or(form.note));
+    form.display_name = display_name.or(form.display_name).or(typed);
+    form.contact = contact.or(form.contact);
+    form.note = note.or(form.note);
     let mut parts = customer_parts(&short, form)?;
     let steps = CommandSequence { app: call.app.clone(), write: call.write()?, customer: short };
     let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));

@@ -78,7 +78,8 @@ pub(super) struct TypedSafety {
 
 impl TypedSafety {
     pub(super) fn parse(self, call: &Call) -> Result<Vec<ServerOption>, ApiError> {
-        let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
+        let views = call.app.ports.reads.views();
+        let rights = call.rights()?;
         let others = |field, names: Option<Vec<String>>| {
             let advice = |typed: &str| {
                 format!("{} is no virtual server; `palisade server list` shows them", quoted(typed))

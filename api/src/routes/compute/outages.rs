@@ -42,10 +42,14 @@ fn time(name: &str, typed: Option<String>) -> Result<Option<Timestamp>, ApiError
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { server, since, until, planned, page, per } = call.query()?;
-    let (since, until, page) = (time("since", since)?, time("until", until)?, page::parse(page, per)?);
-    let (rights, now) = (call.rights()?, context.now());
+    let since = time("since", since)?;
+    let until = time("until", until)?;
+    let page = page::parse(page, per)?;
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
-        let (viewer, shown) = (Viewer { rights, views }, ComputeView::new(views, now));
+        let viewer = Viewer { rights, views };
+        let shown = ComputeView::new(views, now);
         let living = server
             .as_deref()
             .map(|typed| ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok));

@@ -22,15 +22,18 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, cluster) = (call.rights()?, context.cluster());
+    let rights = call.rights()?;
+    let cluster = context.cluster();
     let (seen, memory) = join(FetchedHealth::of_all(&call.app), fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.overview(&cluster, &memory, rights)))
 }
 
 async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, cluster, answering, ports) =
-        (call.rights()?, context.cluster(), answering_hosts(&call.app), &call.app.ports);
+    let rights = call.rights()?;
+    let cluster = context.cluster();
+    let answering = answering_hosts(&call.app);
+    let ports = &call.app.ports;
     let hosts: Vec<(HostId, bool)> = context.view(|views| {
         let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
         members.map(|row| (row.host, views.compute.capabilities_of(row.host).is_ok())).collect()

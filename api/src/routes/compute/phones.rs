@@ -88,7 +88,8 @@ impl FetchedHealth {
         context: &ReadContext,
         read: impl FnOnce(ComputeView<'_>) -> T,
     ) -> T {
-        let (now, Self { health, staleness }) = (context.now(), self);
+        let now = context.now();
+        let Self { health, staleness } = self;
         context
             .view(|views| read(ComputeView { health, staleness: *staleness, ..context.compute(views, now) }))
     }
@@ -96,7 +97,8 @@ impl FetchedHealth {
 
 async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, Page { skip, take }) = (call.rights()?, requested_page(&call)?);
+    let rights = call.rights()?;
+    let Page { skip, take } = requested_page(&call)?;
     let (id, host) = context.view(|views| {
         let id = find_server(views, rights, call.path_value("vps"))?;
         Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
@@ -122,7 +124,8 @@ struct Search {
 async fn search(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let Search { q, system, page, per } = call.query()?;
-    let (Page { skip, take }, rights) = (page::parse(page, per)?, call.rights()?);
+    let Page { skip, take } = page::parse(page, per)?;
+    let rights = call.rights()?;
     let refusal = |typed| format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
     let read = |typed: String| {
         parse_network("system", &typed).map_err(|_| ApiError::invalid_parameter("system", refusal(typed)))
@@ -142,7 +145,8 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     };
     let queries = context.view(|views| queries(views, rights, system, &hosts, &wanted));
     let ask = |(host, query)| {
-        let (health, answers) = (&call.app.ports.health, hosts.contains(&host));
+        let health = &call.app.ports.health;
+        let answers = hosts.contains(&host);
         async move { if answers { health.phones(host, query).await } else { None } }
     };
     let lists = join_all(queries.into_iter().map(ask)).await;

@@ -27,8 +27,9 @@ const MAX_CPUS: f64 = 1_000_000.0;
 
 async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (rights, name, cluster) =
-        (call.rights()?, short_name(call.path_value("partition")), context.cluster());
+    let rights = call.rights()?;
+    let name = short_name(call.path_value("partition"));
+    let cluster = context.cluster();
     let is_own = |server: &Server| server.profile.customer == name && rights.reaches(&name);
     let seen = FetchedHealth::of(&call.app, &context, is_own).await;
     let shown = seen.view(&context, |shown| {
@@ -66,8 +67,8 @@ pub(super) fn parse_quotas(form: PatchCustomer) -> Result<Vec<(Resource, Option<
 }
 
 async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let (form, customer): (PatchCustomer, _) =
-        (call.json().await?, short_name(call.path_value("partition")));
+    let form: PatchCustomer = call.json().await?;
+    let customer = short_name(call.path_value("partition"));
     let texts = description_command(&customer, &form)?;
     let mut changes = Vec::from_iter(limits_command(&customer, &form));
     let quotas = parse_quotas(form)?;

@@ -33,7 +33,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, cluster) = (call.rights()?, context.cluster());
+    let rights = call.rights()?;
+    let cluster = context.cluster();
     let seen = FetchedHealth::of(&call.app, &context, |server| rights.reaches(&server.profile.customer));
     let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
@@ -76,8 +77,9 @@ pub(in crate::routes) fn as_parameter(error: ApiError) -> ApiError {
 /// With parameters, it shows the defaults after that change.
 async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (change, rights, now) =
-        (parse_change(call.query()?).map_err(as_parameter)?, call.rights()?, context.now());
+    let change = parse_change(call.query()?).map_err(as_parameter)?;
+    let rights = call.rights()?;
+    let now = context.now();
     context
         .view(|views| views.compute.check_defaults(&change))
         .map_err(|refused| as_parameter(refused.into()))?;
@@ -97,7 +99,8 @@ async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (rights, now) = (call.rights()?, context.now());
+    let rights = call.rights()?;
+    let now = context.now();
     context.json(&context.view(|views| {
         let shown = ComputeView::new(views, now);
         let moves = views.compute.balance().into_iter().filter(|(server, ..)| sees(rights, server));
@@ -115,7 +118,9 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
 async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     let PostBalance { deadline_seconds } = call.optional_json().await?;
     call.catch_up_with_log().await;
-    let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
+    let write = call.write()?;
+    let app = call.app.clone();
+    let rights = call.rights()?.clone();
     let mut each = TaskPerServer::begin(app.clone(), write).await;
     let moves: Vec<(ServerId, String, HostId)> = {
         let views = app.ports.reads.views();

@@ -63,7 +63,8 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     check_rights(&mut call, keeps_state == Some(true)).await?;
     let keeps_state = keeps_state.unwrap_or(call.rights()?.require(Privilege::HostMembers).is_ok());
     check_repository_location(&location)?;
-    let (app, write) = (call.app.clone(), call.write()?);
+    let app = call.app.clone();
+    let write = call.write()?;
     app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
     let made = password.is_none().then(|| auth::generate_password(&app.ports.random)).transpose()?;
     let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
@@ -97,7 +98,9 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let form: PatchDataset = call.secret_json().await?;
     check_rights(&mut call, false).await?;
     call.catch_up_with_log().await;
-    let (app, write, name) = (call.app.clone(), call.write()?, call.path_value("dataset").to_owned());
+    let app = call.app.clone();
+    let write = call.write()?;
+    let name = call.path_value("dataset").to_owned();
     let (before, repository) = {
         let compute = &app.ports.reads.views().compute;
         let dataset = compute.dataset(&name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
@@ -131,8 +134,8 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         (Some(password), Some(variables)) => Some(RepositorySecrets { password, variables }),
         (password, variables) => {
             let old = open(&app, repository.secrets.clone()).await?;
-            let (password, variables) =
-                (password.unwrap_or(old.password), variables.unwrap_or(old.variables));
+            let password = password.unwrap_or(old.password);
+            let variables = variables.unwrap_or(old.variables);
             Some(RepositorySecrets { password, variables })
         }
     };
@@ -156,7 +159,8 @@ async fn check(call: Call) -> Result<Response, ApiError> {
     require_all_customers(call.rights()?)?;
     let command =
         ComputeCommand::Remote(RemoteCommand::CheckRepository(call.path_value("dataset").to_owned()));
-    let (app, write) = (call.app.clone(), call.write()?);
+    let app = call.app.clone();
+    let write = call.write()?;
     respond::json(StatusCode::ACCEPTED, &start_task(&app, &write, command).await?)
 }
 

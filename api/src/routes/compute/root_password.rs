@@ -31,7 +31,8 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
     let PutServerRootPassword { root_password } = call.secret_json().await?;
     check_root_password(&root_password)?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let (server, line) = (visit.server(), format!("{root_password}\n"));
+    let server = visit.server();
+    let line = format!("{root_password}\n");
     let engine = call.app.ports.reads.views().compute.server(server).map(|server| server.profile.engine);
     let request = match engine {
         Some(EngineKind::Qemu) => SessionRequest::SetPassword(server, Password(root_password)),

@@ -73,8 +73,8 @@ async fn respond_with_progress<T: Serialize>(
 ) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let app = call.app.clone();
-    let (progress, now) =
-        (context.live(fetch_task_progress(&app, |task| task.run().is_some())).await, context.now());
+    let progress = context.live(fetch_task_progress(&app, |task| task.run().is_some())).await;
+    let now = context.now();
     context.json(
         &context
             .view(|views| read(ComputeView { progress: &progress, ..ComputeView::new(views, now) }, &call))?,
@@ -95,8 +95,8 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
     respond_with_progress(call, |shown, call| {
         let rights = call.rights()?;
         let ListQuery { q, kind, page, per } = call.query()?;
-        let (search, kind) =
-            (NameSearch::new(&q), page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?);
+        let search = NameSearch::new(&q);
+        let kind = page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?;
         let servers = shown.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
         let found = servers.filter(|server| {
             search.finds(&server.profile.name) || shown.finds_customer(&search, &server.profile.customer)
@@ -134,7 +134,8 @@ async fn list_runs(call: Call) -> Result<Response, ApiError> {
 
 async fn show_run(call: Call) -> Result<Response, ApiError> {
     respond_with_progress(call, |shown, call| {
-        let (runs, rights) = (&find_schedule(shown.views, call)?.runs, call.rights()?);
+        let runs = &find_schedule(shown.views, call)?.runs;
+        let rights = call.rights()?;
         let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
         let run =
             runs.iter().find(|run| run.id == id).ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
@@ -212,7 +213,8 @@ fn parse_server_selection(
     servers: Option<Vec<String>>,
     customer: Option<String>,
 ) -> Result<Option<Selection>, ApiError> {
-    let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
+    let views = call.app.ports.reads.views();
+    let rights = call.rights()?;
     let find = |typed: &String| {
         let advice = format!("{} is no virtual server; `palisade server list` shows them", quoted(typed));
         find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
@@ -319,8 +321,9 @@ async fn remove_schedule(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn run_now(call: Call) -> Result<Response, ApiError> {
-    let (write, ports, name) =
-        (call.write()?, call.app.ports.clone(), call.path_value("schedule").to_owned());
+    let write = call.write()?;
+    let ports = call.app.ports.clone();
+    let name = call.path_value("schedule").to_owned();
     let index = write.submit(&ports, CommandBody::compute(ComputeCommand::Run(name.clone()))).await?;
     let views = ports.reads.views();
     let run =
@@ -332,7 +335,9 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn copy_server(mut call: Call, command: fn(ServerId) -> ComputeCommand) -> Result<Response, ApiError> {
-    let (server, write, ports) = (call.server().await?, call.write()?, call.app.ports.clone());
+    let server = call.server().await?;
+    let write = call.write()?;
+    let ports = call.app.ports.clone();
     let index = write.submit(&ports, CommandBody::compute(command(server))).await?;
     let run_of = |plan: &ScheduleState| {
         let run = plan.runs.iter().rfind(|run| run.command == write.id)?;
@@ -348,8 +353,8 @@ async fn copy_server(mut call: Call, command: fn(ServerId) -> ComputeCommand) ->
 async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
     let PostLinkMeasure { to, to_site, servers, customer } = call.json().await?;
     call.confirm_caller().await?;
-    let (app, selection) =
-        (call.app.clone(), parse_server_selection(&call, servers, customer)?.unwrap_or(Selection::All));
+    let app = call.app.clone();
+    let selection = parse_server_selection(&call, servers, customer)?.unwrap_or(Selection::All);
     let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
     let servers: Vec<(HostId, ServerId)> = {
         let views = app.ports.reads.views();

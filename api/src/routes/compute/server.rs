@@ -59,7 +59,8 @@ struct ShowServerQuery {
 
 async fn show_server(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (now, app) = (context.now(), call.app.clone());
+    let now = context.now();
+    let app = call.app.clone();
     let (id, host) = context.view(|views| {
         let id = find_server(views, call.rights()?, call.path_value("vps"))?;
         let host = views.compute.server(id).map(|server| server.place.host);
@@ -78,10 +79,8 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
     let cluster = context.cluster();
     let staleness = context.live(async { cluster.staleness }).await;
     let shown = context.view(|views| {
-        let (view, server) = (
-            ComputeView { health: &health, staleness, ..context.compute(views, now) },
-            views.compute.server(id)?,
-        );
+        let view = ComputeView { health: &health, staleness, ..context.compute(views, now) };
+        let server = views.compute.server(id)?;
         let mut shown = view.server_with_usage(server, usage.as_ref());
         shown.survival = view.survival_of(server, &cluster);
         shown.server.check = check_for(rights, server);
@@ -176,7 +175,9 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let is_anywhere = form.host.as_deref().is_some_and(|typed| is_auto(&call.app, typed));
     let typed_host = form.host.as_deref().filter(|_| !is_anywhere);
     let accounts = new_accounts(&call, &source)?;
-    let (ssh_keys, environment, user_data) = (form.ssh_keys, form.env, form.user_data);
+    let ssh_keys = form.ssh_keys;
+    let environment = form.env;
+    let user_data = form.user_data;
     let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
     let new = NewServer {
         customer: form.customer.as_deref().map(short_name),
@@ -194,7 +195,8 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     };
     super::setup::check_for_engine(&setup, new.engine)?;
     let sealed_setup = seal_setup(&mut call, &setup).await?;
-    let (password, app) = (seal_root_password(&mut call, form.root_password).await?, call.app.clone());
+    let password = seal_root_password(&mut call, form.root_password).await?;
+    let app = call.app.clone();
     // Check the host again: a missing prerequisite may have been installed a moment ago.
     let host = named_or_local_host(&app, typed_host)?;
     if app.ports.reads.views().compute.missing_for_containers(host).is_some() {
@@ -309,12 +311,14 @@ async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
-    let (server, empty) = (call.server().await?, vec![ServerOption::Iso(String::new())]);
+    let server = call.server().await?;
+    let empty = vec![ServerOption::Iso(String::new())];
     call.submit_compute(StatusCode::OK, ComputeCommand::Change(server, ServerChange::default(), empty)).await
 }
 
 async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
-    let (server, is_purge) = (call.server().await?, super::deleted::is_purge(&call)?);
+    let server = call.server().await?;
+    let is_purge = super::deleted::is_purge(&call)?;
     call.submit_task(if is_purge { ComputeCommand::Purge(server) } else { ComputeCommand::Delete(server) }).await
 }
 

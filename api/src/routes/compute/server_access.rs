@@ -74,10 +74,13 @@ impl ServerAccess {
         // A request with a repeated Idempotency-Key must not open a second session without an audit
         // record of its own.
         call.hide_body()?;
-        let (verified_credential, write, _slot) = (call.verified_credential()?, call.write()?, call.stream_slot()?);
+        let verified_credential = call.verified_credential()?;
+        let write = call.write()?;
+        let _slot = call.stream_slot()?;
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
-        let (app, privilege) = (Arc::clone(&call.app), Privilege::ServerEnter);
+        let app = Arc::clone(&call.app);
+        let privilege = Privilege::ServerEnter;
         Ok(Self { app, server, customer, host, privilege, verified_credential, write, stall_exemption, _slot })
     }
 
@@ -122,7 +125,8 @@ impl ServerAccess {
 
     /// Waits until the session must end, and returns the reason.
     pub(super) async fn ended(&self) -> ApiError {
-        let (mut applied, mut stop) = (self.app.ports.reads.subscribe(), self.app.stop.clone());
+        let mut applied = self.app.ports.reads.subscribe();
+        let mut stop = self.app.stop.clone();
         loop {
             let rights = self.verified_credential.rights(&self.app);
             let Some(rights) =

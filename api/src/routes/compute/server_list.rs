@@ -100,7 +100,9 @@ async fn list<T: Serialize>(
 ) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { q, host, state, alert, only, pbx, sort, page, per } = call.query()?;
-    let (rights, page, search) = (call.rights()?, page::parse(page, per)?, NameSearch::new(&q));
+    let rights = call.rights()?;
+    let page = page::parse(page, per)?;
+    let search = NameSearch::new(&q);
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
     let state = page::parse_word("state", state.as_deref(), ServerState::WORDS)?;
@@ -150,7 +152,8 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> boo
 /// The servers that the caller's open alerts of a kind name.
 fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTreeSet<ServerId>, ApiError> {
     check_kind("alert", kind)?;
-    let (cluster, now) = (context.cluster(), context.now());
+    let cluster = context.cluster();
+    let now = context.now();
     Ok(context.view(|views| {
         let open = context.past().map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
         let seen = open.iter().filter(|alert| {

@@ -60,7 +60,8 @@ pub(super) fn site_error(problem: Problem) -> ApiError {
 
 async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (now, sees_sites) = (context.now(), call.rights()?.reaches_all());
+    let now = context.now();
+    let sees_sites = call.rights()?.reaches_all();
     context.json(&context.view(|views| {
         let sites = views.compute.sites().filter(|_| sees_sites);
         List::whole(sites.map(|site| ComputeView::new(views, now).site(site)).collect(), views.applied(), now)
@@ -69,7 +70,8 @@ async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_site(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (now, rights) = (context.now(), call.rights()?);
+    let now = context.now();
+    let rights = call.rights()?;
     context.json(&context.view(|views| {
         find_site(views, rights, call.path_value("site")).map(|site| ComputeView::new(views, now).site(site))
     })?)
@@ -77,8 +79,11 @@ async fn show_site(mut call: Call) -> Result<Response, ApiError> {
 
 async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (page, now, app) = (requested_page(&call)?, context.now(), call.app.clone());
-    let (rights, name) = (call.rights()?.clone(), call.path_value("site").to_owned());
+    let page = requested_page(&call)?;
+    let now = context.now();
+    let app = call.app.clone();
+    let rights = call.rights()?.clone();
+    let name = call.path_value("site").to_owned();
     let own = context.view(|views| {
         let policy = find_site(views, &rights, &name)?.site.policy();
         Ok::<_, ApiError>(policy.map(|policy| ComputeView::new(views, now).points_of_source(&name, policy)))
@@ -92,7 +97,9 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     };
     let rows = (std::mem::take(&mut points.items), page);
     let list = context.view(|views| call.pages.page(views, now, rows, |point| point.id.clone()));
-    (points.items, points.total, points.as_of) = (list.items, list.total, list.as_of);
+    points.items = list.items;
+    points.total = list.total;
+    points.as_of = list.as_of;
     context.json(&points)
 }
 
@@ -121,7 +128,8 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     // A repeated request makes another secret, so it must be a command of its own.
     let PostSiteInvitation { name, quota_bytes, keep_days, customer, address, host } =
         call.secret_json().await?;
-    let (before, app) = (check_pairing(&mut call, &name, true).await?, call.app.clone());
+    let before = check_pairing(&mut call, &name, true).await?;
+    let app = call.app.clone();
     let former_host =
         before.as_ref().and_then(Site::policy).map(|policy| policy.host).filter(|_| host.is_none());
     let host = former_host.map_or_else(|| named_or_local_host(&app, host.as_deref()), Ok)?;
@@ -146,7 +154,8 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
 
 async fn add_site(mut call: Call) -> Result<Response, ApiError> {
     let PostSite { name, invitation } = call.secret_json().await?;
-    let (before, app) = (check_pairing(&mut call, &name, false).await?, call.app.clone());
+    let before = check_pairing(&mut call, &name, false).await?;
+    let app = call.app.clone();
     let pairing = app.ports.engines.pair(invitation.trim().to_owned(), before.map(|site| site.id));
     let command = RemoteCommand::AddSite(name, pairing.await.map_err(site_error)?);
     call.submit_compute(StatusCode::CREATED, ComputeCommand::Remote(command)).await
@@ -168,7 +177,8 @@ struct RemoveSiteQuery {
 
 async fn remove_site(call: Call) -> Result<Response, ApiError> {
     let RemoveSiteQuery { with_points } = call.query()?;
-    let (name, app) = (call.path_value("site").to_owned(), call.app.clone());
+    let name = call.path_value("site").to_owned();
+    let app = call.app.clone();
     let command = ComputeCommand::Remote(RemoteCommand::RemoveSite(name.clone(), with_points));
     let index = call.submit(CommandBody::compute(command)).await?;
     let compute = &app.ports.reads.views().compute;

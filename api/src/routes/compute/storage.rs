@@ -33,7 +33,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (now, app) = (context.now(), call.app.clone());
+    let now = context.now();
+    let app = call.app.clone();
     let asked: Vec<HostId> = context.view(|views| {
         let answers = |host: &HostId| {
             ComputeView::new(views, now).is_active(*host) && views.compute.capabilities_of(*host).is_ok()
@@ -129,6 +130,7 @@ async fn change_pool(call: Call, host: Option<String>, change: PoolChange) -> Re
 
 async fn list_templates(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (now, this) = (context.now(), context.cluster().this);
+    let now = context.now();
+    let this = context.cluster().this;
     context.json(&context.view(|views| ComputeView::new(views, now).templates(this)))
 }

@@ -26,10 +26,11 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (page, now) = (requested_page(&call)?, context.now());
+    let page = requested_page(&call)?;
+    let now = context.now();
     context.json(&context.view(|views| {
-        let (shown, server) =
-            (ComputeView::new(views, now), find_server(views, call.rights()?, call.path_value("vps"))?);
+        let shown = ComputeView::new(views, now);
+        let server = find_server(views, call.rights()?, call.path_value("vps"))?;
         // What a deleted server has left behind is looked for under the name of its restored self.
         let own = views.compute.server(server);
         let is_inherited = |point: &&RecoveryPoint| {
@@ -112,7 +113,8 @@ pub(super) fn takeover_target(
         Some(id) => compute.replicas(server).find(|point| point.id == id).map(Into::into),
         None => compute.best_recovery(server).or_else(|| compute.recoveries(server).next()),
     };
-    let (name, which) = (&server.profile.name, if point.is_some() { "this" } else { "a" });
+    let name = &server.profile.name;
+    let which = if point.is_some() { "this" } else { "a" };
     let detail =
         || format!("no other host has {which} recovery point of {name}; see `palisade server points {name}`");
     Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.host)

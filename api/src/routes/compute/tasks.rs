@@ -51,16 +51,19 @@ struct TaskListQuery {
 async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let TaskListQuery { server, q, state, page, per } = call.query()?;
-    let (search, state) =
-        (NameSearch::new(&q), page::parse_word("state", state.as_deref(), TaskState::WORDS)?);
-    let (page, rights, app) = (page::parse(page, per)?, call.rights()?.clone(), call.app.clone());
+    let search = NameSearch::new(&q);
+    let state = page::parse_word("state", state.as_deref(), TaskState::WORDS)?;
+    let page = page::parse(page, per)?;
+    let rights = call.rights()?.clone();
+    let app = call.app.clone();
     let server = server.map(|typed| context.view(|views| find_server(views, &rights, &typed))).transpose()?;
     let is_asked = |task: &Task| server.is_none() || [task.server(), task.reads()].contains(&server);
     let is_followed = |task: &Task| {
         is_asked(task) && rights.reaches(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
     };
     let health = context.live(fetch_calls(&app, is_followed)).await;
-    let (progress, now) = (context.live(fetch_task_progress(&app, is_followed)).await, context.now());
+    let progress = context.live(fetch_task_progress(&app, is_followed)).await;
+    let now = context.now();
     context.json(&context.view(|views| {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         let viewer = Viewer { rights: &rights, views };
@@ -81,12 +84,14 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_task(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let (id, app) = (context.view(|views| task_from_path(&call, views))?, call.app.clone());
+    let id = context.view(|views| task_from_path(&call, views))?;
+    let app = call.app.clone();
     context
         .live(crate::routes::waiting::until(&app, call.wait(), |views| super::is_task_done(views, id)))
         .await;
     let health = context.live(fetch_calls(&app, |task| task.id == id)).await;
-    let (progress, now) = (context.live(fetch_task_progress(&app, |task| task.id == id)).await, context.now());
+    let progress = context.live(fetch_task_progress(&app, |task| task.id == id)).await;
+    let now = context.now();
     let task = context.view(|views| {
         let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         views.compute.task(id).map(|task| shown.task(task))

@@ -47,7 +47,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     if !matches!(format.as_deref(), None | Some("json" | "csv")) {
         return Err(ApiError::invalid_parameter("format", "choose json or csv"));
     }
-    let (app, rights, now) = (call.app.clone(), call.rights()?.clone(), context.now());
+    let app = call.app.clone();
+    let rights = call.rights()?.clone();
+    let now = context.now();
     let present = context.view(|views| views.compute.usage().month_at(now));
     let month = month.as_deref().map_or(Ok(present), |typed| {
         let advice = || format!("{} is not a month such as {present}", quoted(typed));
@@ -61,7 +63,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let open = if is_open { fetch_open_days(&app).await } else { BTreeMap::new() };
     let customer = customer.as_deref().map(projections::decide::short_name);
     let shown = context.view(|views| {
-        let (book, accounts) = (views.compute.usage(), &views.accounts);
+        let book = views.compute.usage();
+        let accounts = &views.accounts;
         if book.has_forgotten(month) {
             return Err(ApiError::invalid_parameter(
                 "month",

@@ -80,8 +80,9 @@ impl File {
         match summary {
             Ok(summary) => {
                 let Self { answer, cut_notes, .. } = &mut file;
-                (answer.form, answer.lines, answer.remarks) =
-                    (Some(summary.form), summary.lines, summary.remarks);
+                answer.form = Some(summary.form);
+                answer.lines = summary.lines;
+                answer.remarks = summary.remarks;
                 let cut = format!("notes are cut to {} characters; {cut_notes} had more", Text::MAX_NOTE);
                 answer.remarks.extend((0 < *cut_notes).then_some(cut));
             }
@@ -176,7 +177,8 @@ impl File {
         if let Some(network) = range.networks().find(meets) {
             return Some(format!("{} is private, and your own systems may be in it", address_text(network)));
         }
-        let (host, network) = (range.host()?, range.networks().next()?);
+        let host = range.host()?;
+        let network = range.networks().next()?;
         Some(format!("{host}/{} may mean one address or all of {network}", network.prefix_len()))
     }
 }

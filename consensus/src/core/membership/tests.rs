@@ -20,7 +20,9 @@ fn members(voters: &[u64], learners: &[u64]) -> ConfState {
 
 /// Takes steps until there is none. All hosts respond and have caught up, except `asleep`.
 fn run(desired: &Desired, start: ConfState, leader: u64, asleep: &[u64]) -> (ConfState, HostId, Vec<Step>) {
-    let (mut members, mut leader, mut steps) = (start, host(leader), Vec::new());
+    let mut members = start;
+    let mut leader = host(leader);
+    let mut steps = Vec::new();
     loop {
         let awake = |host: &HostId| !asleep.contains(&host.get());
         let active: BTreeSet<_> =
@@ -74,7 +76,8 @@ fn voters_are_the_largest_odd_number_of_one_to_seven_hosts() {
 fn the_plan_reaches_the_desired_members_from_any_start() {
     for from in 1..=7_u64 {
         for to in 1..=7_u64 {
-            let (old, new): (Vec<u64>, Vec<u64>) = ((1..=from).collect(), (8 - to..=7).collect());
+            let old: Vec<u64> = (1..=from).collect();
+            let new: Vec<u64> = (8 - to..=7).collect();
             let (start, _, _) = run(&desired(&old, &[]), members(&[1], &[]), 1, &[]);
             let (end, leader, steps) = run(&desired(&new, &[]), start, 1, &[]);
             assert_eq!(end.voters.len(), voters_of(new.len()), "{from} to {to}: {steps:?}");
@@ -123,7 +126,8 @@ fn a_removed_leader_hands_over_to_a_responding_voter() {
 
 #[test]
 fn a_removed_leader_hands_over_only_to_a_capable_voter() {
-    let (members, caught_up) = (members(&[1, 2, 3], &[4]), hosts(&[4]));
+    let members = members(&[1, 2, 3], &[4]);
+    let caught_up = hosts(&[4]);
     // Host 2 has just fallen silent and still counts as active.
     let active = hosts(&[1, 2, 3, 4]);
     let step = |successors: &[u64]| {
@@ -157,9 +161,11 @@ fn a_leader_without_a_vote_hands_over_to_a_voter() {
 
 #[test]
 fn a_needed_vote_is_not_taken_away() {
-    let (members, active) = (members(&[1, 2, 3], &[4]), hosts(&[1, 2, 3, 4]));
+    let members = members(&[1, 2, 3], &[4]);
+    let active = hosts(&[1, 2, 3, 4]);
     let step = |active: &BTreeSet<HostId>, successors: &[u64], caught_up: &[u64]| {
-        let (successors, caught_up) = (hosts::<Vec<_>>(successors), hosts(caught_up));
+        let successors = hosts::<Vec<_>>(successors);
+        let caught_up = hosts(caught_up);
         let input =
             PlannerInput { leader: host(3), members: &members, caught_up: &caught_up, active, successors: &successors };
         next_step(&desired(&[2, 3, 4], &[]), &input)
@@ -201,7 +207,8 @@ fn a_lone_candidate_does_not_make_an_even_number_of_votes() {
 
 #[test]
 fn only_learners_that_have_caught_up_get_a_vote() {
-    let (members, none) = (members(&[1, 2], &[3]), BTreeSet::new());
+    let members = members(&[1, 2], &[3]);
+    let none = BTreeSet::new();
     let active = hosts(&[1, 2, 3]);
     let input =
         PlannerInput { leader: host(1), members: &members, caught_up: &none, active: &active, successors: &[] };

@@ -136,7 +136,8 @@ impl Cluster {
         life: (HostId, u64),
     ) -> Host {
         let (id, lives) = life;
-        let (base, snapshot) = (restored.base.index, restored.snapshot.clone());
+        let base = restored.base.index;
+        let snapshot = restored.snapshot.clone();
         let mut config = CoreConfig::new(id);
         (self.configure)(&mut config);
         let hard_state = restored.hard_state;
@@ -199,7 +200,8 @@ impl Cluster {
                     self.archive.extend(host.catch_up());
                 }
                 Effect::Fetch { at, ref manifest, .. } => {
-                    let (manifest, conf_state) = (manifest.clone(), ConfState::default());
+                    let manifest = manifest.clone();
+                    let conf_state = ConfState::default();
                     host.fetching = Some(SnapshotPoint { at, conf_state, manifest });
                     host.told.push(effect);
                 }
@@ -235,7 +237,8 @@ impl Cluster {
             term: Term::new(host.core.node.raft.raft_log.term(index).unwrap()),
             index: LogIndex::new(index),
         };
-        let (at, base) = (position(index.get()), position(base.get()));
+        let at = position(index.get());
+        let base = position(base.get());
         let manifest = Bytes::from(format!("chapters up to {index}"));
         let snapshot = SnapshotPoint { at, conf_state, manifest };
         host.snapshot = Some(snapshot.clone());

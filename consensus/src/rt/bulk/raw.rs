@@ -47,7 +47,8 @@ impl StreamRequest {
     }
 
     async fn answer(self, body: peer::BulkResponse_oneof_body) -> io::Result<RawStream> {
-        let (Self(mut stream), mut response) = (self, peer::BulkResponse::new());
+        let Self(mut stream) = self;
+        let mut response = peer::BulkResponse::new();
         response.body = Some(body);
         let bytes = frame::encode_extra(&Extra::BulkResponse(response)).ok_or(io::ErrorKind::InvalidInput)?;
         timeout(ANSWER_TIME, stream.write_all(&bytes)).await??;

@@ -80,7 +80,8 @@ struct Dialler<'a> {
 impl Dialler<'_> {
     /// Opens a connection and serves it. Returns whether it was established.
     async fn dial(&mut self) -> bool {
-        let (addresses, first) = (self.shared.addresses_of(self.peer), self.first);
+        let addresses = self.shared.addresses_of(self.peer);
+        let first = self.first;
         let mut answered = None;
         let connecting = async {
             let (place, stream) = connect_to_any(&addresses, first).await?;

@@ -77,7 +77,8 @@ async fn a_returning_host_is_connected_again() {
 async fn shutting_down_frees_the_port_and_disconnects_the_peers() {
     let authority = Authority::new();
     let (one, two) = pair(&authority).await;
-    let (address, sender) = (one.transport.address(), one.transport.sender());
+    let address = one.transport.address();
+    let sender = one.transport.sender();
     one.transport.shutdown().await;
     assert!(sender.connected().is_empty());
     assert!(TcpListener::bind(address).is_ok());
@@ -169,7 +170,8 @@ async fn a_removed_host_is_informed_in_both_directions() {
 async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions() {
     for (member, recreated) in [(1, 2), (2, 1)] {
         let authority = Authority::new();
-        let (older, newer) = (member.min(recreated), member.max(recreated));
+        let older = member.min(recreated);
+        let newer = member.max(recreated);
         let mut older = Node::start(older, [(newer, nowhere())], authority.tls(older));
         let address = older.transport.address();
         let known = |peer, address| {
@@ -331,7 +333,8 @@ async fn greetings_must_match_the_certificate_and_the_cluster() {
     let mut other_cluster = hello(2);
     other_cluster.identity.cluster = ClusterId::new([8; 16]);
     let mut newer = hello(2);
-    (newer.protocol_min, newer.protocol_max) = (PROTOCOL + 1, PROTOCOL + 5);
+    newer.protocol_min = PROTOCOL + 1;
+    newer.protocol_max = PROTOCOL + 5;
     let mut bulk = hello(2);
     bulk.channel = Channel::Bulk;
     for greeting in [hello(3), other_cluster, newer, bulk] {

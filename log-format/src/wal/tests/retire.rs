@@ -350,7 +350,8 @@ fn at_every_change(
 #[test]
 fn a_file_with_erased_entries_is_closed_and_can_be_retired() {
     let (disk, mut wal) = long_log();
-    let (files, last) = (log_files(&disk).len(), wal.reader().last());
+    let files = log_files(&disk).len();
+    let last = wal.reader().last();
     wal.leave_behind(wal.reader().base().index).unwrap();
     assert_eq!(log_files(&disk).len(), files, "the current file was begun later");
     wal.leave_behind(last.index).unwrap();

@@ -45,7 +45,8 @@ fn every_new_schema_and_variant_has_a_row() {
 
 #[test]
 fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
-    let (page, rows) = (Page::read(), rows());
+    let page = Page::read();
+    let rows = rows();
     for payload in payloads().into_iter().filter(|payload| payload.schema == payload.kind.schema()) {
         let event = codec::decode(payload.kind, payload.schema, &payload.bytes).expect("it decodes");
         let names = page.take_apart(&payload).into_keys().chain([row_of(payload.kind, payload.schema)]);

@@ -46,8 +46,8 @@ fn address() -> IpAddr {
 
 fn users() -> Vec<(&'static str, Event)> {
     let key = SecretId::new([0xb2; 16]);
-    let (sealed, link) =
-        (|| Sealed { key, bytes: vec![0xc3; 40] }, || PasswordLink { hash: [4; 32], until: AT });
+    let sealed = || Sealed { key, bytes: vec![0xc3; 40] };
+    let link = || PasswordLink { hash: [4; 32], until: AT };
     let after = Box::new(Profile { status: UserStatus::Suspended, ..profile() });
     let began = SignedIn {
         session: CredentialId::new([5; 16]),
@@ -77,7 +77,8 @@ fn users() -> Vec<(&'static str, Event)> {
 }
 
 fn rights() -> Vec<(&'static str, Event)> {
-    let (bank, token) = (|| "bank".to_owned(), ApiTokenId::parse("Ab3dEf7h").expect("an id"));
+    let bank = || "bank".to_owned();
+    let token = ApiTokenId::parse("Ab3dEf7h").expect("an id");
     let role = |needs_second_factor| Role {
         name: "desk".to_owned(),
         customer: bank(),

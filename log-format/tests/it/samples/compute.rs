@@ -101,7 +101,8 @@ fn wide_specs() -> Vec<Event> {
     let addresses = vec![address("WAN", "192.0.2.20"), address("WAN6", "2001:db8::20")];
     let second = Nic { number: 1, mac: Mac([2, 0xab, 0xcd, 0, 0, 2]), addresses };
     let wide = ServerSpec { nics: [plain.nics.clone(), vec![second]].concat(), ..plain.clone() };
-    let (purpose, profile) = (SnapshotPurpose::Diverged, wide.clone());
+    let purpose = SnapshotPurpose::Diverged;
+    let profile = wide.clone();
     let with_nics = [
         ServerChanged { server: SERVER, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
         RecoveryPointKept { point: RecoveryPoint { server: SERVER, id: POINT, place: place(2), purpose, taken_at: AT, profile } }
@@ -117,7 +118,8 @@ fn wide_specs() -> Vec<Event> {
 
 /// A step of level 5 in an event of level 4.
 fn later_steps() -> Vec<Event> {
-    let (step, problem) = (Step::Start, Problem::new(ProblemCode::EngineFailed, "it failed"));
+    let step = Step::Start;
+    let problem = Problem::new(ProblemCode::EngineFailed, "it failed");
     vec![
         TaskStepDone { task: TASK, step, output: Output::Done }.into(),
         TaskStepFailed { task: TASK, step, problem }.into(),
@@ -156,7 +158,8 @@ fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
 
 fn servers() -> Vec<Event> {
     let [name, customer, bridge] = ["LAN", "system", "br0"].map(str::to_owned);
-    let (range, gateway) = ("10.1.0.0/16".parse().expect("a range"), [10, 1, 0, 1].into());
+    let range = "10.1.0.0/16".parse().expect("a range");
+    let gateway = [10, 1, 0, 1].into();
     let observed = |condition| ServerObserved { subject: subject(), condition }.into();
     vec![
         NetworkRemoved { name: name.clone() }.into(),
@@ -265,11 +268,10 @@ fn schedules() -> Vec<Event> {
 
 /// The kinds of level 5.
 fn findings() -> Vec<Event> {
-    let (network, host) = (|| "LAN".to_owned(), HostId::new(2));
-    let (purpose, problem) = (
-        || SnapshotPurpose::Backup("vault".to_owned()),
-        Problem::new(ProblemCode::EngineFailed, "it failed"),
-    );
+    let network = || "LAN".to_owned();
+    let host = HostId::new(2);
+    let purpose = || SnapshotPurpose::Backup("vault".to_owned());
+    let problem = Problem::new(ProblemCode::EngineFailed, "it failed");
     let bridges = BridgeState::ALL.map(|state| BridgeObserved { host, network: network(), state }.into());
     let steps = {
         use Step::{CheckTarget, RecheckTarget, SecondSend, SecondSnapshot, Start, StopAtTarget};
@@ -290,8 +292,10 @@ fn findings() -> Vec<Event> {
 
 /// The kinds and variants of level 8.
 fn guests() -> Vec<Event> {
-    let (image, text) = (ImageId::new([0xe5; 16]), str::to_owned);
-    let (name, source) = (text("freepbx"), text("/srv/images/pbx.tar.zst"));
+    let image = ImageId::new([0xe5; 16]);
+    let text = str::to_owned;
+    let name = text("freepbx");
+    let source = text("/srv/images/pbx.tar.zst");
     let works = [
         TaskKind::Create { source: Source::Added(image), password: None, may_move: true },
         TaskKind::AddImage { name: name.clone(), source: source.clone(), offer: ImageOffer::All },
@@ -331,7 +335,8 @@ fn guests() -> Vec<Event> {
 
 /// The kinds and variants of level 9.
 fn neighbours() -> Vec<Event> {
-    let (text, floating) = (str::to_owned, std::net::IpAddr::from([10, 1, 0, 50]));
+    let text = str::to_owned;
+    let floating = std::net::IpAddr::from([10, 1, 0, 50]);
     let started = [PoolChange::Grow(16 << 30), PoolChange::Remove].map(|change| {
         let work = TaskKind::ChangePool(change);
         TaskStarted { task: TASK, subject: None, at: place(1), work, by: Actor::System }.into()
@@ -353,7 +358,8 @@ fn neighbours() -> Vec<Event> {
     });
     let quotas =
         Resource::ALL.map(|resource| (resource, (resource != Resource::Roles).then_some(8))).to_vec();
-    let (total_bytes, free_bytes) = (8 << 30, 1 << 30);
+    let total_bytes = 8 << 30;
+    let free_bytes = 1 << 30;
     let pools = vec![PoolRoom { pool: text("main"), total_bytes, free_bytes }];
     let capacity = Capacity { memory_bytes: 64 << 30, processors: 16, pools, taken_macs: vec![MAC] };
     let give = Some(AddressSpan { first: [10, 1, 0, 20].into(), last: [10, 1, 0, 99].into() });
@@ -396,7 +402,8 @@ fn service() -> Vec<Event> {
 
 /// The kinds and variants of level 11.
 fn failovers() -> Vec<Event> {
-    let (host, before) = (HostId::new(1), profile(BackupExclusion::Never));
+    let host = HostId::new(1);
+    let before = profile(BackupExclusion::Never);
     let policies = FailoverMode::ALL.map(|mode| {
         let max_age_seconds = (mode == FailoverMode::Automatic).then_some(3_600);
         FailoverSet { schedule: "offsite".to_owned(), policy: FailoverPolicy { mode, max_age_seconds } }
@@ -486,8 +493,11 @@ fn sites() -> Vec<Event> {
 
 /// The kinds of level 13.
 fn customers() -> Vec<Event> {
-    let (customer, source) = (|| "city-bank".to_owned(), std::net::IpAddr::from([198, 51, 100, 7]));
-    let (list, network, note) = (AddressList::Allow, source.into(), Text::new(b"office"));
+    let customer = || "city-bank".to_owned();
+    let source = std::net::IpAddr::from([198, 51, 100, 7]);
+    let list = AddressList::Allow;
+    let network = source.into();
+    let note = Text::new(b"office");
     let countries = Country::read("DE").into_iter().collect();
     let geo = GeoProtection { is_on: true, policy: GeoPolicy::Allow, countries };
     let usage = Usage {
@@ -502,7 +512,8 @@ fn customers() -> Vec<Event> {
         most_phones: Some(9),
         most_calls: None,
     };
-    let (servers, running) = (vec![ServerUsage { subject: subject(), until: AT, usage }], vec![subject().id]);
+    let servers = vec![ServerUsage { subject: subject(), until: AT, usage }];
+    let running = vec![subject().id];
     let before = profile(BackupExclusion::Never);
     let after = ServerSpec { options: vec![ServerOption::Uefi(true)], ..before.clone() };
     vec![

@@ -37,7 +37,8 @@ const FIRST_NOTES: usize = 10;
 
 /// Events that came after the golden chapter, which holds [`events`] and is never written again.
 pub(crate) fn later_events() -> Vec<(String, Event)> {
-    let (host, mode) = (HostId::new(3), EnforcementMode::Watch);
+    let host = HostId::new(3);
+    let mode = EnforcementMode::Watch;
     let note = Text::new(b"moves to another rack");
     let excluded = HostModeSet { host, mode, by: administrator(), note };
     let named = endpoint("203.0.113.18/32", "City Bank");
@@ -116,7 +117,9 @@ fn known_source() -> [Event; 2] {
 }
 
 fn access() -> Vec<(String, Event)> {
-    let (id, host, address) = (CredentialId::new([0x5e; 16]), HostId::new(2), v4(9));
+    let id = CredentialId::new([0x5e; 16]);
+    let host = HostId::new(2);
+    let address = v4(9);
     let signed_in = SignedIn { session: id, host, address, at: at(5), by: administrator() };
     let failed = SignInsFailed { host, since: at(5), count: 300, addresses: vec![address, v6(9)] };
     let ended = |cause| SessionsEnded { sessions: vec![id], cause, by: administrator() }.into();
@@ -336,17 +339,20 @@ fn geo_database() -> GeoDatabaseChosen {
 
 fn endpoint(network: &str, customer: &str) -> EndpointNamed {
     let network = network.parse().expect("a network");
-    let (name, customer) = (Text::new("Gasthof \"Zum Löwen\"".as_bytes()), Text::new(customer.as_bytes()));
+    let name = Text::new("Gasthof \"Zum Löwen\"".as_bytes());
+    let customer = Text::new(customer.as_bytes());
     EndpointNamed { network, name, customer, by: administrator() }
 }
 
 fn hosts() -> Vec<(&'static str, HostEvent)> {
     let host = HostId::new(3);
     let enrolled = |peer, role, token| {
-        let (name, addresses) = (Text::new(b"north"), vec![v4(1), v6(1)]);
+        let name = Text::new(b"north");
+        let addresses = vec![v4(1), v6(1)];
         HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token })
     };
-    let (from, to) = (OriginSequence::new(7), OriginSequence::new(70_000));
+    let from = OriginSequence::new(7);
+    let to = OriginSequence::new(70_000);
     let tests = TestOutcome::ALL.into_iter().enumerate().map(|(at, outcome)| {
         let tester = HostId::new(4);
         let system = SocketAddr::new(if at % 2 == 0 { v4(18) } else { v6(18) }, 5060);
@@ -377,8 +383,11 @@ fn hosts() -> Vec<(&'static str, HostEvent)> {
 }
 
 fn witness() -> HostEnrolled {
-    let (host, name, addresses) = (HostId::new(3), Text::new(b"north"), vec![v4(1), v6(1)]);
-    let (peer, token) = (Some(SocketAddr::new(v4(1), 5091)), Some(token()));
+    let host = HostId::new(3);
+    let name = Text::new(b"north");
+    let addresses = vec![v4(1), v6(1)];
+    let peer = Some(SocketAddr::new(v4(1), 5091));
+    let token = Some(token());
     HostEnrolled { host, name, addresses, peer, role: HostRole::Witness, token }
 }
 
@@ -387,7 +396,9 @@ fn token() -> JoinTokenId {
 }
 
 fn membership() -> [MembershipEvent; 6] {
-    let (host, last, by) = (HostId::new(3), LogIndex::new(88), administrator());
+    let host = HostId::new(3);
+    let last = LogIndex::new(88);
+    let by = administrator();
     [
         MembershipEvent::JoinTokenIssued(JoinTokenIssued {
             token: token(),
@@ -411,7 +422,8 @@ fn membership() -> [MembershipEvent; 6] {
 }
 
 fn chapters() -> [ChapterEvent; 5] {
-    let (chapter, last) = (ChapterNumber::new(2), LogIndex::new(32_768));
+    let chapter = ChapterNumber::new(2);
+    let last = LogIndex::new(32_768);
     let count = |attack, count| AttackCount { day: at(0), host: HostId::new(3), attack, count };
     [
         ChapterEvent::Cut(ChapterCut { chapter, last }),

@@ -4,7 +4,8 @@ use log_format::event::{Actor, Event, LicenseApplied, LicenseRemoved, LicenseTer
 use log_format::time::Timestamp;
 
 pub(super) fn events() -> Vec<(String, Event)> {
-    let (key, by) = ("D14D7D0E".to_owned(), Actor::Administrator(Text::new(b"ana@example.net")));
+    let key = "D14D7D0E".to_owned();
+    let by = Actor::Administrator(Text::new(b"ana@example.net"));
     let terms = LicenseTerms {
         key: key.clone(),
         authority: [0xd4; 32],

@@ -17,8 +17,10 @@ pub(super) fn events() -> Vec<(String, Event)> {
 fn settings() -> Vec<(&'static str, Event)> {
     let sealed = || Some(Sealed { key: KEY, bytes: vec![0xc3; 40] });
     let [host, user, from] = ["mail.example.net", "pbx", "palisade@example.net"].map(str::to_owned);
-    let (encryption, password) = (Encryption::Tls, sealed());
-    let (ehlo_name, oauth) = (String::new(), None);
+    let encryption = Encryption::Tls;
+    let password = sealed();
+    let ehlo_name = String::new();
+    let oauth = None;
     let server = MailServer {
         host,
         port: 465,
@@ -31,12 +33,13 @@ fn settings() -> Vec<(&'static str, Event)> {
         oauth,
     };
     let with_oauth = |provider, client_id: &str| {
-        let (token_url, client_id) = ("https://login.example.net/token".to_owned(), client_id.to_owned());
+        let token_url = "https://login.example.net/token".to_owned();
+        let client_id = client_id.to_owned();
         let oauth = Some(MailOauth { provider, token_url, client_id }.into());
         Some(MailServer { ehlo_name: "pbx.example.net".to_owned(), oauth, ..server.clone() })
     };
-    let (after, before) =
-        (with_oauth(OauthProvider::Microsoft, "app"), with_oauth(OauthProvider::Google, ""));
+    let after = with_oauth(OauthProvider::Microsoft, "app");
+    let before = with_oauth(OauthProvider::Google, "");
     let notifications = |webhook_form| Notifications {
         is_enabled: true,
         recipients: vec!["noc@example.net".to_owned()],
@@ -68,7 +71,8 @@ fn settings() -> Vec<(&'static str, Event)> {
 }
 
 fn outbox() -> Vec<(&'static str, Event)> {
-    let (host, until) = (HostId::new(2), Timestamp::from_seconds(1_767_323_045));
+    let host = HostId::new(2);
+    let until = Timestamp::from_seconds(1_767_323_045);
     let [server, target, reason] =
         ["pbx1", "offsite", "451 try again"].map(|text| Text::new(text.as_bytes()));
     let token = ApiTokenId::of(log_format::ids::CredentialId::new(*b"Ab3dEf7h\0\0\0\0\0\0\0\0"));

@@ -163,7 +163,8 @@ pub(crate) fn log() -> MemoryDisk {
         (2, 3, &[entry(4, 2, EntryKind::ConfChangeV2, &[])], Some(&changed)),
     ];
     for (term, commit, entries, conf_state) in batches {
-        let (term, commit) = (Term::new(term), LogIndex::new(commit));
+        let term = Term::new(term);
+        let commit = LogIndex::new(commit);
         let hard_state = HardState { term, vote: Some(HostId::new(2)), commit };
         wal.append(&Batch { hard_state, entries, conf_state, durability: Durability::Sync })
             .expect("append to the sample log");

@@ -9,18 +9,22 @@ use super::compute::{place, profile, subject};
 const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
 
 pub(super) fn events() -> Vec<Event> {
-    let (id, acme, host) = (RecoveryPointId::new([0xe3; 16]), || "acme".to_owned(), HostId::new(4));
+    let id = RecoveryPointId::new([0xe3; 16]);
+    let acme = || "acme".to_owned();
+    let host = HostId::new(4);
     let plain = profile(BackupExclusion::Never);
     let profile =
         Profile { email: "ann@example.org".to_owned(), customers: vec![acme()], ..Profile::default() };
     let users = vec![KeptUser { user: UserId::new([0xe8; 16]), profile }];
     let [old, new] = ["10.0.0.3", "10.0.0.33"].map(|address| address.parse().expect("an address"));
-    let (peer, changed) = (Some((new, 7100).into()), vec![AddressChange { old, new }]);
+    let peer = Some((new, 7100).into());
+    let changed = vec![AddressChange { old, new }];
     let forward = Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 };
     let forwards =
         Some(Forwards { outside: OutsideAddress { address: new, forwards: vec![forward] }, host: Some(host) });
     let lost = Reachability { forwards, names: vec!["pbx.example.com".to_owned()] };
-    let (names, options) = (lost.names.clone(), vec![ServerOption::Reachability(lost.clone())]);
+    let names = lost.names.clone();
+    let options = vec![ServerOption::Reachability(lost.clone())];
     let remembered = ServerSpec { options, ..plain.clone() };
     let country = Country::read("FR");
     let usual = vec![UsualToll { toll: Toll { code: 33, country, is_premium: false }, at: AT }];
@@ -55,12 +59,14 @@ pub(super) fn events() -> Vec<Event> {
     ];
     let purges = PurgeCause::ALL.map(|cause| ServerPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {
-        let (task, lost_since) = (Some(TaskId::new([0xe2; 16])), Some(Timestamp::from_seconds(1_767_322_967)));
+        let task = Some(TaskId::new([0xe2; 16]));
+        let lost_since = Some(Timestamp::from_seconds(1_767_322_967));
         let outage =
             ServerOutage { subject: subject(), host, cause, is_observed: true, from: AT, task, lost_since };
         OutageEnded { outage, until: Timestamp::from_seconds(1_767_323_073), calls_cut: Some(2) }.into()
     });
-    let (task, output) = (TaskId::new([0xe2; 16]), Output::UnpackedExport(541 << 20));
+    let task = TaskId::new([0xe2; 16]);
+    let output = Output::UnpackedExport(541 << 20);
     [
         &others[..],
         &purges,
@@ -105,7 +111,9 @@ fn carried_record() -> Event {
 }
 
 fn updates() -> Vec<Event> {
-    let (batch, task, by) = (BatchId::new([0xe5; 16]), TaskId::new([0xe2; 16]), Actor::System);
+    let batch = BatchId::new([0xe5; 16]);
+    let task = TaskId::new([0xe2; 16]);
+    let by = Actor::System;
     let sealed = Sealed { key: SecretId::new([0xe9; 16]), bytes: vec![1, 2, 3] };
     let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(60) };
     let command = UpdateCommand {

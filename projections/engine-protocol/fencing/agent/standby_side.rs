@@ -245,7 +245,8 @@ impl StandbySide {
         acts: &mut Vec<AgentAction>,
     ) -> bool {
         self.count_misses(gateway_of, now);
-        let (asks, claims) = (self.next_ask <= now, self.next_claim <= now);
+        let asks = self.next_ask <= now;
+        let claims = self.next_claim <= now;
         self.next_ask = if asks { now + ASK_INTERVAL } else { self.next_ask };
         self.next_claim = if claims { now + CLAIM_INTERVAL } else { self.next_claim };
         let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(ServerId, Epoch)>> = BTreeMap::new();

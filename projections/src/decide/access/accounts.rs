@@ -256,7 +256,8 @@ impl Accounts {
                 self.change(&new.user, |user| user.link = Some(new.link))
             }
             AccountEvent::PasswordSet(set) => self.change(&set.user, |user| {
-                (user.password, user.link) = (Some(set.password), None);
+                user.password = Some(set.password);
+                user.link = None;
                 user.spend(set.factor);
             }),
             AccountEvent::TotpEnrolled(TotpEnrolled { user, seed, step, recovery_codes }) => {

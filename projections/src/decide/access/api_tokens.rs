@@ -26,7 +26,8 @@ impl Rules<'_> {
                 "is empty; say what the token is for, such as monitoring",
             ));
         }
-        let (restrictions, owned) = (&mut created.restrictions, self.accounts.rights_of(user, None));
+        let restrictions = &mut created.restrictions;
+        let owned = self.accounts.rights_of(user, None);
         self.check_customers(&mut restrictions.customers)?;
         if let Some(foreign) = restrictions.customers.iter().find(|name| !owned.reaches(name)) {
             return Err(Refused::invalid("partitions", foreign, "is not a customer of the token's owner"));

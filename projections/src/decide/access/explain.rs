@@ -53,7 +53,9 @@ impl AccessFinding {
     /// The finding, for people.
     pub fn sentence(self, question: AccessQuestion<'_>) -> String {
         let AccessQuestion { user, token, privilege, customer } = question;
-        let (email, role, action) = (&user.profile.email, &user.profile.role, privilege.name());
+        let email = &user.profile.email;
+        let role = &user.profile.role;
+        let action = privilege.name();
         let token = token.map(|token| token.id.to_string()).unwrap_or_default();
         match self {
             Self::UserActive => format!("{email} is active."),
@@ -81,7 +83,8 @@ impl Accounts {
     pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessFinding> {
         use AccessFinding as Found;
         let AccessQuestion { user, token, privilege, customer } = question;
-        let (own, narrowed) = (self.rights_of(user, None), self.rights_of(user, token));
+        let own = self.rights_of(user, None);
+        let narrowed = self.rights_of(user, token);
         let mut found = vec![if user.is_active() { Found::UserActive } else { Found::UserSuspended }];
         if self.suspension(customer).is_some() && !rate_limited_customers(&user.profile.customers).is_empty() {
             found.push(Found::CustomerSuspended);

@@ -250,7 +250,8 @@ impl Rights {
 
     pub(super) fn require_privileges_of(&self, role: &Role) -> Result<(), Refused> {
         privileges_of(role).find(|privilege| !self.privileges.contains(privilege)).map_or(Ok(()), |lacking| {
-            let (role, lacking) = (&role.name, lacking.name());
+            let role = &role.name;
+            let lacking = lacking.name();
             Err(Refused::Forbidden(format!(
                 "the role {role} has {lacking}, which you lack; ask an administrator"
             )))

@@ -29,8 +29,8 @@ const VIEW: [Privilege; 4] = [SipRead, HostRead, LogRead, ServerRead];
 const OPERATE: [Privilege; 4] = [SipBlock, SipLists, HostOperate, ServerOperate];
 
 pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
-    let (audit, manage) =
-        ([UserRead, AuditRead, AuditExport], [UserEdit, RoleEdit, TokenAdmin, ServerEdit, ServerEnter]);
+    let audit = [UserRead, AuditRead, AuditExport];
+    let manage = [UserEdit, RoleEdit, TokenAdmin, ServerEdit, ServerEnter];
     let role = |name: &str, groups: &[&[Privilege]]| Role {
         name: name.to_owned(),
         customer: SYSTEM.to_owned(),

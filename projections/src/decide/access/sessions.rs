@@ -78,7 +78,8 @@ impl Sessions {
             AccessEvent::SessionsEnded(SessionsEnded { sessions, .. }) => {
                 for id in sessions {
                     if let Some(session) = self.by_id.get_mut(id) {
-                        (session.is_open, session.changed) = (false, changed);
+                        session.is_open = false;
+                        session.changed = changed;
                     }
                 }
             }

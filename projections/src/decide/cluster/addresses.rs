@@ -20,7 +20,8 @@ pub(in crate::decide) fn report(
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     is_member_itself(model, origin, host)?;
-    let (hosts, compute) = (&model.hosts, &model.compute);
+    let hosts = &model.hosts;
+    let compute = &model.compute;
     let (had, had_peer) = hosts.reached_at(host);
     let is_free = |address: &IpAddr| {
         hosts.role(host) != Some(HostRole::SensorOnly)

@@ -82,7 +82,8 @@ impl Authorities {
 
 /// Decides on a new authority.
 pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec<Event>, Rejection> {
-    let (field, count) = ("certificate", added.certificate.len());
+    let field = "certificate";
+    let count = added.certificate.len();
     if MAX_CERTIFICATE_BYTES < count {
         return Err(Rejection::TooMany { field, count, limit: MAX_CERTIFICATE_BYTES });
     }

@@ -146,7 +146,9 @@ impl Chapters {
     }
 
     fn cut(&mut self, chapter: ChapterNumber, last: LogIndex, cut_at: Timestamp) {
-        let (seal, witnesses, is_rolled_up) = (None, BTreeSet::new(), false);
+        let seal = None;
+        let witnesses = BTreeSet::new();
+        let is_rolled_up = false;
         self.by_number.insert(chapter, Chapter { last, cut_at, seal, witnesses, is_rolled_up });
         while MAX_CHAPTERS < self.by_number.len() {
             self.by_number.pop_first();
@@ -170,7 +172,8 @@ impl Chapters {
 /// The chapter that the leader should cut now: at midnight (UTC), or when the open one reaches its
 /// limits.
 pub fn due(model: &Model, now: Timestamp, limits: &ChapterLimits, stats: &LogStats) -> Option<CommandBody> {
-    let (chapters, last) = (model.chapters(), model.applied());
+    let chapters = model.chapters();
+    let last = model.applied();
     let before = chapters.last_cut.map_or(LogIndex::default(), |(_, last)| last);
     let entries = last.get().saturating_sub(before.get());
     let is_of_yesterday = chapters.open_since.is_some_and(|since| day_of(since) < day_of(now));
@@ -189,7 +192,8 @@ fn successor(chapter: Option<ChapterNumber>) -> ChapterNumber {
 /// Decides on a cut: it must follow the previous one, and its last entry must exist.
 pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>, Rejection> {
     let before = model.chapters.last_cut;
-    let (least, most) = (before.map_or(1, |(_, last)| last.get().saturating_add(1)), model.applied().get());
+    let least = before.map_or(1, |(_, last)| last.get().saturating_add(1));
+    let most = model.applied().get();
     if !(least..=most).contains(&last.get()) {
         return Err(Rejection::OutOfRange { field: "last", value: last.get(), least, most });
     }
@@ -199,7 +203,8 @@ pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>
 
 /// Decides on a seal: one for each chapter, in order, since each seal depends on the previous one.
 pub(in crate::decide) fn seal(model: &Model, sealed: ChapterSealed) -> Result<Vec<Event>, Rejection> {
-    let (chapters, chapter) = (&model.chapters, sealed.chapter);
+    let chapters = &model.chapters;
+    let chapter = sealed.chapter;
     let held = chapters.get(chapter).ok_or(Rejection::UnknownChapter { chapter })?;
     match held.seal {
         Some(seal) if seal == sealed.seal => Ok(Vec::new()),
@@ -213,7 +218,8 @@ pub(in crate::decide) fn seal(model: &Model, sealed: ChapterSealed) -> Result<Ve
 /// second signature changes nothing. The caller checks the signature itself.
 pub(in crate::decide) fn witness(model: &Model, witnessed: SealWitnessed) -> Result<Vec<Event>, Rejection> {
     let SealWitnessed { chapter, host, signature } = &witnessed;
-    let (host, bytes) = (*host, signature.len());
+    let host = *host;
+    let bytes = signature.len();
     if model.host_key(host).is_none() {
         return Err(Rejection::NoKey { host });
     }
@@ -260,7 +266,8 @@ pub(in crate::decide) fn roll_up(
     chapter: ChapterNumber,
     counts: Vec<AttackCount>,
 ) -> Result<Vec<Event>, Rejection> {
-    let (field, count) = ("counts", counts.len());
+    let field = "counts";
+    let count = counts.len();
     if MAX_ROLLED_UP < count {
         return Err(Rejection::TooMany { field, count, limit: MAX_ROLLED_UP });
     }

@@ -207,8 +207,11 @@ impl Hosts {
         let EventContext { speaker, observed_at, accepted_at } = context;
         match event {
             HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token: _ }) => {
-                let (name, addresses) = (name.clone(), addresses.iter().copied().collect());
-                let (peer, role, state) = (*peer, *role, HostState::Active);
+                let name = name.clone();
+                let addresses = addresses.iter().copied().collect();
+                let peer = *peer;
+                let role = *role;
+                let state = HostState::Active;
                 let before = self.by_id.get(host);
                 let key = before.and_then(|before| before.key);
                 let incarnation = before.and_then(|before| before.incarnation);
@@ -237,8 +240,8 @@ impl Hosts {
             HostEvent::VersionsReported(_) => {}
             HostEvent::Renumbered(renumbered) => {
                 if let Some(host) = self.by_id.get_mut(&renumbered.host) {
-                    (host.addresses, host.peer) =
-                        (renumbered.addresses.iter().copied().collect(), renumbered.peer);
+                    host.addresses = renumbered.addresses.iter().copied().collect();
+                    host.peer = renumbered.peer;
                 }
             }
             HostEvent::KeyAnnounced(HostKeyAnnounced { host, key }) => {
@@ -325,8 +328,8 @@ pub(in crate::decide) struct Joining {
 pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
     let Joining { token, name, addresses, peer, is_witness } = joining;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
-    let (allowed, former) =
-        (model.join_tokens.usable(token, now)?.role, former_self(model, &name, &addresses, peer));
+    let allowed = model.join_tokens.usable(token, now)?.role;
+    let former = former_self(model, &name, &addresses, peer);
     let role = role_of_joiner(model, allowed, is_witness, former)?;
     model.license.admit(model.hosts.members().count() - usize::from(former.is_some()), now.log)?;
     let host = free_id(model)?;
@@ -348,7 +351,9 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
             return Err(Rejection::AddressTaken { address, host });
         }
     }
-    let (addresses, peer, token) = (addresses.into_iter().collect(), Some(peer), Some(token));
+    let addresses = addresses.into_iter().collect();
+    let peer = Some(peer);
+    let token = Some(token);
     let joined = take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log);
     Ok([joined, former.map(|former| replace(model, former, host, role)).transpose()?.unwrap_or_default()]
         .concat())
@@ -550,7 +555,8 @@ pub(in crate::decide) fn drop_spool(
     let SpoolDropped { host, from, to, count } = dropped;
     is_member_itself(model, origin, host)?;
     // Zero means unknown. A range that ends before it begins allows no other count.
-    let (field, least) = ("count", u64::from(to < from));
+    let field = "count";
+    let least = u64::from(to < from);
     let most = to.get().saturating_sub(from.get()).saturating_add(u64::from(from <= to));
     if !(least..=most).contains(&count) {
         return Err(Rejection::OutOfRange { field, value: count, least, most });

@@ -89,7 +89,10 @@ impl JoinTokens {
     pub(crate) fn issue(&mut self, issued: &JoinTokenIssued, at: Timestamp) {
         self.by_id.retain(|_, token| is_remembered(token, at));
         let JoinTokenIssued { token, verifier, role, expires, by: _ } = issued;
-        let (verifier, role, expires, state) = (*verifier, *role, *expires, JoinTokenState::Open);
+        let verifier = *verifier;
+        let role = *role;
+        let expires = *expires;
+        let state = JoinTokenState::Open;
         let void_at = if at < expires { expires } else { at.after(LONGEST) };
         self.by_id.insert(*token, JoinToken { verifier, role, expires, void_at, state });
     }

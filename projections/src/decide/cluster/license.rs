@@ -151,7 +151,8 @@ impl Licensing {
         if let Some(current) = newer.filter(|_| !wanted.forced) {
             return Err(LicenseRefused::Older { issued_at: terms.issued_at, current });
         }
-        let (file, forced) = (file.to_string(), newer.is_some());
+        let file = file.to_string();
+        let forced = newer.is_some();
         Ok(vec![LicenseApplied { terms, file, forced, by: wanted.by }.into()])
     }
 

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn hosts_agree_only_on_a_hash_that_more_of_them_have_than_any_other() {
-        let (mut states, chapter) = (States::default(), ChapterNumber::new(3));
+        let mut states = States::default();
+        let chapter = ChapterNumber::new(3);
         let mut announce = |host, form, hash| {
             states.note(&StateSaved { chapter, host: HostId::new(host), form, hash: [hash; 32] });
             (states.agreed_upto(2), [1, 2].map(|host| states.disputed(HostId::new(host)).is_some()))

@@ -266,7 +266,8 @@ impl ScheduleState {
     /// end of daylight saving time. Intervals below an hour get that hour only just after a clock
     /// change, and otherwise five minutes for the copy itself.
     pub fn goal(&self, server: &Server, now: Timestamp) -> Duration {
-        let (minutes, hour) = (self.cycle_of(server), Duration::from_secs(3_600));
+        let minutes = self.cycle_of(server);
+        let hour = Duration::from_secs(3_600);
         let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
         let is_steady = (calendar.minute_at(now.before(2 * hour)) + 120) % 1_440 == calendar.minute_at(now);
         Duration::from_secs(u64::from(minutes) * 120)
@@ -530,7 +531,8 @@ impl Compute {
             _ if task.is_failback_to_another_host() => &task.at,
             _ => task.work.target()?,
         };
-        let (server, host) = (task.server()?, other.host);
+        let server = task.server()?;
+        let host = other.host;
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.server, leftover.place.host) == (server, host)
                 && !matches!(leftover.remains, LeftoverKind::Snapshot(_) | LeftoverKind::Image(..))

@@ -172,7 +172,8 @@ impl Model {
         ended: &OutageEnded,
         now: Timestamp,
     ) -> Option<MessagesQueued> {
-        let (outage, customer) = (&ended.outage, ended.outage.subject.customer.as_str());
+        let outage = &ended.outage;
+        let customer = ended.outage.subject.customer.as_str();
         let is_told = outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
         let is_held_back =
             outage.cause != OutageCause::HostDown && self.mail.alerts.is_rate_limited(customer, now);

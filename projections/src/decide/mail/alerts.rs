@@ -168,7 +168,8 @@ fn customer_of(alert: &Alert) -> Option<&str> {
 
 /// Raises those of a host's alerts that are news. A host repeats them until they are in the log.
 pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Timestamp) -> Vec<Event> {
-    let (known, mut ids) = (&model.mail.alerts, BTreeSet::new());
+    let known = &model.mail.alerts;
+    let mut ids = BTreeSet::new();
     alerts.retain(|alert| {
         let is_own = alert.reporter.is_none_or(|reporter| reporter == host) && may_report(model, host, alert);
         is_own && known.is_unrecorded(alert, now) && ids.insert(alert.id.clone())

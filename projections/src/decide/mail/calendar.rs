@@ -145,7 +145,8 @@ mod tests {
             ("Australia/Lord_Howe", "2026-10-04", "2026-10-04T00:00:00+10:30", 23 * 60 + 30),
             ("Pacific/Kiritimati", "2026-01-01", "2026-01-01T00:00:00+14:00", 24 * 60),
         ] {
-            let (calendar, day) = (Calendar::named(zone).unwrap(), Day::parse(day).unwrap());
+            let calendar = Calendar::named(zone).unwrap();
+            let day = Day::parse(day).unwrap();
             assert_eq!(calendar.rfc3339(calendar.start_of(day)), start);
             let length = calendar.start_of(day.next()).since(calendar.start_of(day));
             assert_eq!(length.as_secs(), minutes * 60, "{zone}");

@@ -23,7 +23,8 @@ pub(in crate::decide) fn queue_messages(
     events: &mut Vec<Event>,
     at: Timestamp,
 ) {
-    let (mail, mut queued) = (&model.mail, Vec::new());
+    let mail = &model.mail;
+    let mut queued = Vec::new();
     if !model.settings.webhook.is_empty() {
         // The alert about a host also names its servers, and can be silenced.
         let is_alert = |kind| matches!(kind, HostInactive | HostActive);

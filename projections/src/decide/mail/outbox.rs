@@ -197,7 +197,8 @@ impl Queue {
     fn record_failure(&mut self, failed: &MessageFailed, retry_period: Duration, at: Timestamp) {
         let MessageFailed { attempt, scope, reason } = failed;
         let Some(message) = self.waiting.get_mut(&attempt.message) else { return };
-        (message.claim, message.error) = (None, Some(reason.clone()));
+        message.claim = None;
+        message.error = Some(reason.clone());
         let is_old = |message: &Message| retry_period <= at.since(message.tried_since);
         match scope {
             FailureScope::Server => {
@@ -219,7 +220,9 @@ impl Queue {
 
     /// Ends the retry delays of the queue and of all its messages.
     fn end_retry_delays(&mut self, at: Timestamp) {
-        (self.consecutive_failures, self.paused_until, self.error) = (0, Timestamp::ZERO, None);
+        self.consecutive_failures = 0;
+        self.paused_until = Timestamp::ZERO;
+        self.error = None;
         self.waiting.values_mut().for_each(|message| message.due = message.due.min(at));
     }
 }
@@ -318,7 +321,8 @@ impl Outbox {
     pub(super) fn claim(&mut self, Attempt { message, number, host }: Attempt, at: Timestamp) {
         let channel = self.channel_of(message);
         if let Some(message) = self.queue_mut(channel).waiting.get_mut(&message) {
-            (message.attempts, message.claim) = (number, Some(Claim { host, at }));
+            message.attempts = number;
+            message.claim = Some(Claim { host, at });
         }
     }
 
@@ -326,7 +330,9 @@ impl Outbox {
         let queue = self.queue_mut(self.channel_of(number));
         if let Some(message) = queue.waiting.remove(&number) {
             push_bounded(&mut queue.sent, Message { claim: None, due: at, error: None, ..message }, MAX_SENT);
-            (queue.consecutive_failures, queue.paused_until, queue.error) = (0, Timestamp::ZERO, None);
+            queue.consecutive_failures = 0;
+            queue.paused_until = Timestamp::ZERO;
+            queue.error = None;
         }
     }
 

@@ -28,7 +28,8 @@ pub(in crate::decide) fn decide(
 ) -> Result<Vec<Event>, Rejection> {
     let credential = command.by.credential.as_ref();
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
-    let (rights, mail) = (rights.transpose()?.unwrap_or_else(Rights::all), &model.mail);
+    let rights = rights.transpose()?.unwrap_or_else(Rights::all);
+    let mail = &model.mail;
     let require_host_caller = || allow(credential.is_none(), "only a host reports that");
     let own = |attempt: Attempt| {
         require_host_caller()
@@ -45,7 +46,8 @@ pub(in crate::decide) fn decide(
         }
         MailEvent::NotificationsSet(NotificationsSet { after, before: _ }) => {
             rights.require(Privilege::SettingsEdit)?;
-            let (after, before) = (checked_notifications(after)?, mail.notifications.clone());
+            let after = checked_notifications(after)?;
+            let before = mail.notifications.clone();
             // Links that set passwords lead to this URL, so changing it needs the same privilege as
             // changing the mail server.
             if after.console_url != before.console_url {
@@ -135,7 +137,8 @@ fn choose_alerts(
     rights: &Rights,
     chosen: &AlertMailsChosen,
 ) -> Result<Option<Event>, Refused> {
-    let (user, is_wanted) = (visible_user(model, rights, chosen.user.id)?, chosen.is_wanted);
+    let user = visible_user(model, rights, chosen.user.id)?;
+    let is_wanted = chosen.is_wanted;
     if !rights.is_wholly(user) {
         rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
     }

@@ -103,7 +103,8 @@ fn a_year_has_one_summary_for_each_day_sent_on_the_next() {
     for (zone, minute) in
         [("Europe/Sarajevo", 150), ("America/Santiago", 0), ("America/Santiago", 1_410), ("UTC", 420)]
     {
-        let (mut world, calendar) = (World::new(), Calendar::named(zone).unwrap());
+        let mut world = World::new();
+        let calendar = Calendar::named(zone).unwrap();
         world.notify(|set| (set.time_zone, set.daily_minute) = (zone.to_owned(), minute));
         for _ in 0..366 * 48 {
             world.now = world.now.after(HOUR / 2);
@@ -149,7 +150,8 @@ fn one_host_holds_a_claim_until_it_is_gone_or_hangs() {
 fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
     let mut world = World::new();
     world.attack(1, Sanction::Block);
-    let (start, mut pauses) = (world.now, Vec::new());
+    let start = world.now;
+    let mut pauses = Vec::new();
     for number in 1.. {
         assert!(world.claim(1, number) && world.fail(attempt(1, number), FailureScope::Server));
         let outbox = &world.model.mail.outbox;
@@ -193,7 +195,8 @@ fn a_full_outbox_shows_its_oldest_as_failed() {
 
 #[test]
 fn the_webhook_gets_incidents_in_order_and_each_failing_firewall_once() {
-    let (mut world, host) = (World::new(), HostId::new(2));
+    let mut world = World::new();
+    let host = HostId::new(2);
     let set = |expected_version, url: &[u8]| CommandBody::ChangeSettings {
         expected_version,
         changes: vec![SettingChange::Webhook(Text::new(url))],
@@ -213,7 +216,8 @@ fn the_webhook_gets_incidents_in_order_and_each_failing_firewall_once() {
 
 #[test]
 fn the_webhook_gets_its_pause_and_a_message_that_keeps_failing_is_overtaken() {
-    let (mut world, host) = (World::new(), HostId::new(2));
+    let mut world = World::new();
+    let host = HostId::new(2);
     let changes = vec![SettingChange::Webhook(Text::new(b"https://example.net/hook"))];
     world.run(1, CommandBody::ChangeSettings { expected_version: 0, changes });
     for enforced in [7, 9].map(LogIndex::new) {
@@ -241,8 +245,10 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
         let mut world = World::new();
         world.notify(|set| set.is_enabled = false);
         let [email, role] = ["ana@example.net", "viewer"].map(str::to_owned);
-        let (id, profile) = (UserId::new([1; 16]), Profile { email, role, ..Profile::default() });
-        let (user, token) = (profile.person(id), ApiTokenId::parse("abcdefgh").unwrap());
+        let id = UserId::new([1; 16]);
+        let profile = Profile { email, role, ..Profile::default() };
+        let user = profile.person(id);
+        let token = ApiTokenId::parse("abcdefgh").unwrap();
         world.run(1, CommandBody::account(UserCreated { user: id, profile, password: None, link: None }));
         let restrictions = TokenRestrictions { until: Some(world.now.after(days * 24 * HOUR)), ..TokenRestrictions::default() };
         world.run(
@@ -288,7 +294,8 @@ fn an_address_that_has_never_signed_in_gets_five_mails_a_day() {
 
 #[test]
 fn new_addresses_give_a_customer_no_more_mails() {
-    let (mut world, mut sent) = (World::new(), 0);
+    let mut world = World::new();
+    let mut sent = 0;
     for number in 0..50 {
         let user = world.customer("bank", number);
         sent += world.invite(&user);
@@ -345,7 +352,8 @@ impl World {
         let mut world =
             Self { model: Model::default(), now: Timestamp::parse("2026-01-01T12:10:00Z").unwrap() };
         for host in [1, 2] {
-            let (name, addresses) = (Text::new(&[b'a' + host]), vec![IpAddr::from([10, 0, 0, host])]);
+            let name = Text::new(&[b'a' + host]);
+            let addresses = vec![IpAddr::from([10, 0, 0, host])];
             world.run(
                 1,
                 CommandBody::EnrolHost { host: HostId::new(host.into()), name, addresses, peer: None },
@@ -381,7 +389,8 @@ impl World {
         if !self.model.accounts.has_customer(&customer) {
             self.run(1, CommandBody::account(CustomerCreated { customer: customer.clone() }));
         }
-        let (email, role) = (format!("{number}@example.net"), "viewer".to_owned());
+        let email = format!("{number}@example.net");
+        let role = "viewer".to_owned();
         let profile = Profile { email, role, customers: vec![customer], ..Profile::default() };
         let person = profile.person(UserId::new(number.to_be_bytes()));
         self.run(

@@ -352,7 +352,8 @@ impl Addresses {
 
     /// Blocks stay behind a denial and apply again when it is removed.
     pub(crate) fn deny(&mut self, event: &AddressDenied, at: Timestamp) {
-        let (AddressDenied { network, until, .. }, by) = (event, DeniedBy::of(&event.reason));
+        let AddressDenied { network, until, .. } = event;
+        let by = DeniedBy::of(&event.reason);
         self.remove_denial(network);
         self.denied.insert(*network, Denial { by, since: at, until: *until });
         self.automatic.extend((by == DeniedBy::Threshold).then_some((at, *network)));

@@ -79,7 +79,8 @@ pub(in crate::decide) fn observe(
         AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
         AttackEvent::Noted(noted) => {
-            let (source, victim) = (canonical(noted.source), canonical(noted.victim));
+            let source = canonical(noted.source);
+            let victim = canonical(noted.victim);
             vec![NoteObserved { source, victim, ..noted }.into()]
         }
     }
@@ -108,7 +109,8 @@ fn report_attack(
     });
     // A sensor that does not know a rule's new mode yet still reports it.
     let offence = offence.filter(|_| model.settings.mode_of(observed.rule) == RuleMode::Enforce);
-    let (source, victim) = (observed.source, observed.victim);
+    let source = observed.source;
+    let victim = observed.victim;
     let offence = offence.filter(|_| !super::unblocks::is_allowed_at(model, source, victim, at));
     let ended =
         offence.as_ref().and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
@@ -380,7 +382,8 @@ fn port_block_detail(model: &Model, offence: &Offence, port: u16, at: Timestamp)
 /// Blocks an IPv6 network because many of its addresses attacked. Its blocks get longer like
 /// others, but never permanent, because networks change their owner.
 fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
-    let (source, scope) = (offence.source, offence.scope);
+    let source = offence.source;
+    let scope = offence.scope;
     let blocks = model.addresses.blocks.blocks(source).iter();
     if blocks.filter(|block| block.scope == scope).any(|block| block.is_live(at)) {
         return None;
@@ -397,7 +400,8 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
     }
     let held = model.addresses.blocks.strongest(offence.source, at).filter(|held| held.detail.is_dynamic)?;
     let until = escalation::extended_until(held.detail.length, held.until, at)?;
-    let (id, block_count) = (held.id, held.detail.block_count);
+    let id = held.id;
+    let block_count = held.detail.block_count;
     dynamic_block(model, Offence { block: id, ..offence }, Sanction::Block, until, block_count)
 }
 

@@ -94,7 +94,9 @@ impl Endpoints {
     pub(crate) fn evolve(&mut self, event: &SettingsEvent, (log_index, at): (LogIndex, Timestamp)) {
         match event {
             SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer: customer_label, by }) => {
-                let (name, customer_label, by) = (name.clone(), customer_label.clone(), by.clone());
+                let name = name.clone();
+                let customer_label = customer_label.clone();
+                let by = by.clone();
                 let since = self.0.get(network, ANY_TIME).map_or(at, |held| held.since);
                 let customer = crate::decide::plain_name(&customer_label.visible());
                 let same = self.0.get(network, ANY_TIME).filter(|held| held.customer == customer);
@@ -187,7 +189,8 @@ mod tests {
     use super::*;
 
     fn named(network: &str, name: &str, customer_label: &str) -> EndpointNamed {
-        let (name, customer_label) = (Text::new(name.as_bytes()), Text::new(customer_label.as_bytes()));
+        let name = Text::new(name.as_bytes());
+        let customer_label = Text::new(customer_label.as_bytes());
         EndpointNamed { network: network.parse().unwrap(), name, customer: customer_label, by: Actor::System }
     }
 
@@ -276,10 +279,14 @@ mod tests {
         let mut list = NetworkList::new();
         for host in 0..MAX_ENDPOINTS as u32 {
             let text = Text::new(b"a");
-            let (name, customer_label) = (text.clone(), text);
-            let (by, since, log_index) = (Actor::System, Timestamp::ZERO, LogIndex::new(1));
+            let name = text.clone();
+            let customer_label = text;
+            let by = Actor::System;
+            let since = Timestamp::ZERO;
+            let log_index = LogIndex::new(1);
             let address = IpAddr::V4((0x0a00_0000 + host).into());
-            let (customer, customer_since) = (String::new(), since);
+            let customer = String::new();
+            let customer_since = since;
             list.insert(
                 address.into(),
                 Endpoint { name, customer_label, by, since, log_index, customer, customer_since },

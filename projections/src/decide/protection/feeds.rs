@@ -120,7 +120,8 @@ impl Feed {
     /// size is accepted.
     fn doubt(&self, entries: u32) -> Option<String> {
         let before = self.file.filter(|file| self.asked_at <= file.at)?.entries;
-        let (less, more) = (before.min(entries), before.max(entries));
+        let less = before.min(entries);
+        let more = before.max(entries);
         let is_odd = FEW < more && less.saturating_mul(MOST_CHANGE) < more;
         is_odd.then(|| {
             format!("it had {before} entries and now has {entries}; check the list, and refresh the feed if that is right")
@@ -191,7 +192,9 @@ impl Feeds {
             FeedEvent::Unsubscribed(FeedUnsubscribed { feed, by: _ }) => drop(self.0.remove(feed)),
             FeedEvent::Refreshed(FeedRefreshed { feed, file, entries, left_out }) => {
                 if let Some(held) = self.0.get_mut(feed) {
-                    let (file, entries, left_out) = (*file, *entries, *left_out);
+                    let file = *file;
+                    let entries = *entries;
+                    let left_out = *left_out;
                     held.file = Some(FeedFile { file, entries, left_out, at });
                     held.failure = None;
                 }
@@ -369,7 +372,8 @@ mod tests {
     #[test]
     fn a_feed_is_due_at_once_and_then_from_time_to_time() {
         let due = |feeds: &Feeds| feeds.get(&Text::new(NAME)).unwrap().due(None, Timestamp::ZERO);
-        let (public, own) = ("https://a.example/list", "http://10.0.5.1/list");
+        let public = "https://a.example/list";
+        let own = "http://10.0.5.1/list";
         for (url, lasts, between) in [
             (public, 604_800, 25_200),
             (public, 86_400, 3_600),

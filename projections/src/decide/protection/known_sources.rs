@@ -210,7 +210,9 @@ impl KnownSources {
                 self.phones.remove_source(*source);
                 self.partners.remove_source(*source);
                 self.removals.retain(|_, removal| at < removal.until);
-                let (source, until, by) = (*source, at.after(REMOVAL_LASTS), by.clone());
+                let source = *source;
+                let until = at.after(REMOVAL_LASTS);
+                let by = by.clone();
                 self.removals.insert(source, KnownSourceRemoval { source, at, until, by });
                 true
             }
@@ -234,7 +236,8 @@ impl KnownSources {
 
     /// Replaces the list of one source and system. Older lists make room, and none is ever cut.
     fn spare(&mut self, spared: &PhonesSpared, index: LogIndex, at: Timestamp) {
-        let (pair, what) = ((spared.source, spared.system), Vec::from_iter(spared.addresses()));
+        let pair = (spared.source, spared.system);
+        let what = Vec::from_iter(spared.addresses());
         self.forget_spared(pair);
         self.spared_count += places(&what);
         self.forget_spared_while(|list, count| MAX_SPARED < count || list.at.after(SPARED_LASTS) <= at);

@@ -38,7 +38,8 @@ pub(in crate::decide) fn list(
     };
     let named = BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
     let automatic = model.addresses.automatic_denials().take_while(|_| list == AddressList::Deny);
-    let (mut oldest, mut gone) = (automatic.filter(|network| !named.contains(network)), Vec::new());
+    let mut oldest = automatic.filter(|network| !named.contains(network));
+    let mut gone = Vec::new();
     let mut events = each(
         items,
         |item| item.network,
@@ -141,7 +142,8 @@ fn deny(model: &Model, item: ListItem, by: Actor, at: Timestamp) -> Result<Denyl
     if model.addresses.allowed.get(&network, at).is_some() {
         return Err(Rejection::Allowlisted { network, allowed: network });
     }
-    let (reason, until) = (DenyReason::Manual { by, note }, end(expiry, at)?);
+    let reason = DenyReason::Manual { by, note };
+    let until = end(expiry, at)?;
     Ok(DenylistEvent::AddressDenied(AddressDenied { network, reason, until }))
 }
 

@@ -86,7 +86,8 @@ impl<'a> Owners<'a> {
     }
 
     fn of_endpoint(self, endpoint: &'a Endpoint) -> Option<Owner<'a>> {
-        let (customer, since) = (endpoint.customer.as_str(), endpoint.customer_since);
+        let customer = endpoint.customer.as_str();
+        let since = endpoint.customer_since;
         (customer != SYSTEM && self.accounts.has_customer(customer))
             .then(|| (customer, since.max(self.accounts.customer_since(customer))))
     }

@@ -24,7 +24,9 @@ pub struct AtSystem {
 impl AtSystem {
     /// The block with this scope; `None` if the scope holds at all systems.
     pub fn of(source: IpAddr, system: IpAddr, scope: Scope) -> Option<Self> {
-        let (source, system, port) = (source.to_canonical(), system.to_canonical(), scope.port());
+        let source = source.to_canonical();
+        let system = system.to_canonical();
+        let port = scope.port();
         let source = if port.is_some() { source } else { PhonesSpared::source_of(source) };
         scope.is_at_system().then_some(Self { source, system, port })
     }

@@ -38,7 +38,8 @@ impl Lists {
         seconds: u32,
         spent: &BTreeMap<ServerId, Timestamp>,
     ) -> Self {
-        let (mut lists, policy) = (Self::default(), compute.leases_of(host).policy);
+        let mut lists = Self::default();
+        let policy = compute.leases_of(host).policy;
         // A takeover ends the renewals. A longer lease from before has to end with them, or the
         // server would outlive the shorter wait that the host promises next.
         let may_have_longer = policy.absence.is_some() || seconds < policy.seconds;
@@ -81,8 +82,8 @@ impl Lists {
     }
 
     fn add_replicated(&mut self, compute: &Compute, server: &Server, spent: Option<&Timestamp>) {
-        let (may_waive, is_waived) =
-            (compute.may_waive(server), server.waived_at.is_some_and(|at| Some(&at) != spent));
+        let may_waive = compute.may_waive(server);
+        let is_waived = server.waived_at.is_some_and(|at| Some(&at) != spent);
         #[cfg(bug = "released_before_waiver")]
         let is_waived = is_waived || log_format::planted::is_on("released_before_waiver");
         if may_waive && is_waived {
@@ -113,8 +114,8 @@ impl Lists {
     /// The grant of leases that count from `begin`.
     pub(super) fn into_grant(mut self, begin: Duration, seconds: u32) -> LeaseGrant {
         let until = begin + Duration::from_secs(seconds.into());
-        let (until_millis, released) =
-            (u64::try_from(until.as_millis()).unwrap_or(u64::MAX), self.released());
+        let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
+        let released = self.released();
         self.fenced.iter_mut().for_each(|server| server.confirmed_at = begin);
         let Self { renewed, revoked, fenced, .. } = self;
         LeaseGrant { sequence: 0, until_millis, renewed, released, revoked, fenced }

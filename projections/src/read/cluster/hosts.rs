@@ -132,7 +132,8 @@ impl HostsView {
             }
             HostEvent::Renumbered(renumbered) => {
                 if let Some(row) = self.rows.get_mut(&renumbered.host) {
-                    (row.addresses, row.peer) = (renumbered.addresses.clone(), renumbered.peer);
+                    row.addresses = renumbered.addresses.clone();
+                    row.peer = renumbered.peer;
                 }
             }
             HostEvent::ProtectionTested(tested) => {
@@ -238,7 +239,9 @@ mod tests {
     }
 
     fn tested(view: &mut HostsView, port: u16, at: Timestamp, outcome: TestOutcome) {
-        let (host, tester, detail) = (HostId::new(1), HostId::new(2), Text::default());
+        let host = HostId::new(1);
+        let tester = HostId::new(2);
+        let detail = Text::default();
         let system = SocketAddr::from(([192, 0, 2, 1], port));
         let tested = ProtectionTested { host, tester, system, outcome, detail };
         view.evolve(LogIndex::new(2), at, &HostEvent::ProtectionTested(tested));
@@ -246,7 +249,8 @@ mod tests {
 
     #[test]
     fn a_failed_test_keeps_when_the_system_last_passed() {
-        let (mut view, start) = (enrolled(), Timestamp::from_seconds(1_000));
+        let mut view = enrolled();
+        let start = Timestamp::from_seconds(1_000);
         tested(&mut view, 5_060, start, TestOutcome::Passed);
         tested(&mut view, 5_060, start.after(HOUR), TestOutcome::Unprotected);
         let row = view.get(HostId::new(1)).unwrap();
@@ -257,7 +261,8 @@ mod tests {
 
     #[test]
     fn systems_that_are_no_longer_tested_are_forgotten_and_the_others_bounded() {
-        let (mut view, start) = (enrolled(), Timestamp::from_seconds(1_000));
+        let mut view = enrolled();
+        let start = Timestamp::from_seconds(1_000);
         tested(&mut view, 9, start, TestOutcome::Passed);
         tested(&mut view, 10, start.after(TESTS_KEPT_FOR), TestOutcome::Passed);
         assert_eq!(view.get(HostId::new(1)).unwrap().tests.len(), 1);

@@ -37,7 +37,8 @@ impl Hosting<'_> {
             return reason("changing", "the change to the gateway is not complete yet".to_owned(), None);
         };
         let network = server.profile.addresses().next().map_or("", |address| &address.network);
-        let (host, show) = (self.host_name(server.place.host), Some(format!("palisade network show {network}")));
+        let host = self.host_name(server.place.host);
+        let show = Some(format!("palisade network show {network}"));
         let (detail, command) = match gap {
             FenceGap::Chosen => (
                 format!("the network {network} is set to the majority"),

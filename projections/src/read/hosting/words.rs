@@ -95,7 +95,8 @@ impl<'a> Hosting<'a> {
         address: std::net::IpAddr,
         why: Dependence,
     ) -> (String, String) {
-        let (host, name) = (self.host_name(host), &server.profile.name);
+        let host = self.host_name(host);
+        let name = &server.profile.name;
         let network = self.compute.network_with(address).map_or("NAME", |network| &network.name);
         let (what, remedy) = match why {
             Dependence::ForwardAtHost => (

@@ -148,7 +148,8 @@ pub struct Ruling {
 impl Ruling {
     /// The outcome and its cause in plain words.
     pub fn sentence(&self, customer: &str) -> String {
-        let (address, place) = (self.address, format!("the systems of {customer}"));
+        let address = self.address;
+        let place = format!("the systems of {customer}");
         let outcome = match self.outcome {
             Outcome::Open => format!("{address} is not blocked at {place}."),
             Outcome::Allowed(network) => {
@@ -264,7 +265,8 @@ impl<'a> CustomerView<'a> {
     /// The blocks that came from attacks on the partition's systems, those of addresses from which
     /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
     pub fn blocks(&self) -> Vec<CustomerBlock<'a>> {
-        let (denylist, now) = (&self.views.denylist, self.now);
+        let denylist = &self.views.denylist;
+        let now = self.now;
         let offices = self.offices();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
         let mut seen = BTreeSet::new();

@@ -228,7 +228,8 @@ impl DenylistView {
             }
             DenylistEvent::AddressDenied(event) => self.deny(entry, event),
             DenylistEvent::AddressAllowed(AddressAllowed { network, until, by, note }) => {
-                let (by, note) = (by.clone(), note.clone());
+                let by = by.clone();
+                let note = note.clone();
                 // A changed allowance keeps its start.
                 let since = self.allowed.get(network, entry.at).map_or(entry.at, |held| held.since);
                 let row = AllowedRow { since, until: *until, by, note, log_index: entry.index };

@@ -167,7 +167,8 @@ mod tests {
     fn endpoints<'a>(named: impl IntoIterator<Item = (IpNet, &'a str, &'a str)>) -> Endpoints {
         let mut endpoints = Endpoints::default();
         for (index, (network, name, customer)) in (1..).zip(named) {
-            let (name, customer) = (Text::new(name.as_bytes()), Text::new(customer.as_bytes()));
+            let name = Text::new(name.as_bytes());
+            let customer = Text::new(customer.as_bytes());
             let event = EndpointNamed { network: network.trunc(), name, customer, by: Actor::System };
             let at = (LogIndex::new(index), Timestamp::from_seconds(index));
             endpoints.evolve(&SettingsEvent::EndpointNamed(event), at);

@@ -126,7 +126,8 @@ mod tests {
         let list = list(rows);
         let hidden = || (0..4).map(|row| (Timestamp::ZERO, Counted(row * rows / 4)));
         let all = usize::try_from(rows).unwrap() - 4;
-        let (mut read, mut last) = (0, 0);
+        let mut read = 0;
+        let mut last = 0;
         COMPARED.set(0);
         for skip in (0..all).step_by(per) {
             let before = COMPARED.get();
@@ -141,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_page_costs_the_same_in_a_long_list_and_all_pages_twice_as_much_in_twice_the_list() {
-        let ((all, page), (all_of_double, page_of_double)) = (cost(100_000, 200), cost(200_000, 200));
+        let (all, page) = cost(100_000, 200);
+        let (all_of_double, page_of_double) = cost(200_000, 200);
         assert!(0 < page && page_of_double <= page + 8, "{page} and {page_of_double} comparisons");
         assert!(10 * all_of_double <= 22 * all, "{all} and {all_of_double} comparisons");
     }

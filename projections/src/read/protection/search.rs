@@ -105,13 +105,15 @@ impl DenylistView {
                 hits.push((sort_value(&row, query.sort), BlockKey::of_row(&row)));
             }
         };
-        let (mut count, mut last) = (0, search.place);
+        let mut count = 0;
+        let mut last = search.place;
         match search.place {
             Cursor::Blocks(behind) => {
                 for (address, blocks) in self.blocks.after(behind).take(PIECE) {
                     let in_force = blocks.iter().filter(|block| self.drops(address, block, now));
                     in_force.for_each(|block| add(block_row(address, block)));
-                    (count, last) = (count + 1, Cursor::Blocks(Some(address)));
+                    count = count + 1;
+                    last = Cursor::Blocks(Some(address));
                 }
             }
             Cursor::Denied(behind) => {
@@ -119,7 +121,8 @@ impl DenylistView {
                     if self.is_in_force(network, denied.by, now) {
                         add(denied_row(network, denied));
                     }
-                    (count, last) = (count + 1, Cursor::Denied(Some(network)));
+                    count = count + 1;
+                    last = Cursor::Denied(Some(network));
                 }
             }
             Cursor::End => {}
@@ -145,7 +148,8 @@ impl DenylistView {
             if row.fits(query) {
                 search.hits.0.push((list_value(&row, query.sort), row.network));
             }
-            (count, search.last) = (count + 1, Some(row.network));
+            count = count + 1;
+            search.last = Some(row.network);
         }
         count == PIECE
     }

@@ -69,7 +69,8 @@ impl Explanation<'_> {
     }
 
     fn known_source_text(&self) -> Vec<String> {
-        let (mut sentences, mut pairs) = (Vec::new(), Vec::new());
+        let mut sentences = Vec::new();
+        let mut pairs = Vec::new();
         for row in &self.known_sources {
             match row {
                 KnownSourceRow::Pair(pair) => pairs.push((pair.system, row)),
@@ -100,7 +101,9 @@ impl Explanation<'_> {
             ));
         }
         if let Some(Exclusion { since, by, note }) = &self.here.exclusion {
-            let (since, by, why) = (moment(*since), who(by), words(note));
+            let since = moment(*since);
+            let by = who(by);
+            let why = words(note);
             return Some(format!(
                 "This host drops nothing since {since}: {by} excluded it from protection{why}."
             ));

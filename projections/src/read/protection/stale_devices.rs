@@ -79,10 +79,13 @@ impl ReadModels {
 
     /// `None` if the note is older than the system's present owner.
     fn device_of<'a>(&'a self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
-        let (noted, at) = (&row.noted, row.at);
+        let noted = &row.noted;
+        let at = row.at;
         let (customer, since) = self.owners().since_when(noted.victim).unwrap_or((SYSTEM, Timestamp::ZERO));
-        let (account, user_agent) = (&noted.account, &noted.user_agent);
-        let (source, system) = (noted.source, noted.victim);
+        let account = &noted.account;
+        let user_agent = &noted.user_agent;
+        let source = noted.source;
+        let system = noted.victim;
         (since <= at).then_some(StaleDevice { customer, account, source, system, user_agent, at })
     }
 }

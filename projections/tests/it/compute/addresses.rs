@@ -96,7 +96,9 @@ fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
     let mut cluster = Cluster::with_two_nics();
     let lab = ServerNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
     cluster.grant(ComputeCommand::add_plain_network(lab));
-    let (original, name, exclusion) = (cluster.pbx, "trial".to_owned(), BackupExclusion::Never);
+    let original = cluster.pbx;
+    let name = "trial".to_owned();
+    let exclusion = BackupExclusion::Never;
     cluster.complete(ComputeCommand::Clone(NewClone {
         with_trunks: false,
         original,
@@ -112,9 +114,10 @@ fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
 #[test]
 fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     let mut cluster = Cluster::with_two_nics();
-    let (pbx, macs) = (cluster.pbx, |cluster: &Cluster| {
+    let pbx = cluster.pbx;
+    let macs = |cluster: &Cluster| {
         cluster.server("pbx").profile.nics.iter().map(|nic| nic.mac).collect::<Vec<_>>()
-    });
+    };
     let before = macs(&cluster);
     let to = |address| NicRequest { address: Some(ip(address)), ..NicRequest::default() };
     cluster.grant(set_decoys_in_lan());
@@ -142,7 +145,8 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
 #[test]
 fn an_address_that_a_server_cannot_have_is_refused() {
     let mut cluster = Cluster::with_two_nics();
-    let (pbx, second) = (cluster.pbx, cluster.server("pbx").profile.nics[1].mac);
+    let pbx = cluster.pbx;
+    let second = cluster.server("pbx").profile.nics[1].mac;
     let add = |address| {
         ComputeCommand::AddAddress(pbx, NicRequest { address: Some(ip(address)), ..NicRequest::default() })
     };

@@ -36,7 +36,8 @@ fn play((kind, cause, cure): Row) {
     };
     assert_eq!(fixture.listed(kind).map(|listed| listed.id), Some(alert.id.clone()));
 
-    let (trouble, servers) = (headline(&alert, &[]), affected(fixture.shown(), &alert, true));
+    let trouble = headline(&alert, &[]);
+    let servers = affected(fixture.shown(), &alert, true);
     assert!((1..=16).contains(&trouble.split_whitespace().count()), "{trouble}");
     assert!(headline(&alert, &servers).starts_with(&trouble));
     assert_ne!(alert.remedy, "");

@@ -18,7 +18,8 @@ impl Cluster {
         {
             self.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
             for name in names {
-                let (customer, memory_bytes) = (Some(customer.to_owned()), Some(64 << 20));
+                let customer = Some(customer.to_owned());
+                let memory_bytes = Some(64 << 20);
                 self.create(NewServer { customer, memory_bytes, host: Some(THIS), ..new(name) });
             }
         }
@@ -58,7 +59,8 @@ impl Cluster {
 #[test]
 fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
     let mut cluster = Cluster::new().with_customers();
-    let (source, system) = (cluster.address_of("hacked"), cluster.address_of("carrier"));
+    let source = cluster.address_of("hacked");
+    let system = cluster.address_of("carrier");
     let pairs = vec![KnownSource { source, system, accounts: 1, shared_port: None, is_trunk: false }];
     cluster.world.observe(1, CommandBody::Observe(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })));
     cluster.guess_at_server("victim");

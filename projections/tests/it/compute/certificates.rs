@@ -8,7 +8,8 @@ const NAME: &str = "pbx.example.com";
 const DAY: u64 = 86_400;
 
 fn account(directory: &str) -> ComputeCommand {
-    let (directory, email) = (directory.to_owned(), "ops@example.com".to_owned());
+    let directory = directory.to_owned();
+    let email = "ops@example.com".to_owned();
     let settings =
         AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
     ComputeCommand::Certificate(CertificateCommand::SetAccount(AcmeSet { settings, key: sealed() }))
@@ -47,8 +48,9 @@ impl Cluster {
     }
 
     pub(super) fn fail_order(&mut self, not_before: Option<Timestamp>) {
-        let (server, names, problem) =
-            (Some(self.server("pbx").subject()), vec![NAME.to_owned()], "no".to_owned());
+        let server = Some(self.server("pbx").subject());
+        let names = vec![NAME.to_owned()];
+        let problem = "no".to_owned();
         self.tell(CertificateCommand::Failed(CertificateFailed {
             server,
             names,
@@ -147,7 +149,9 @@ fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
     let issued = cluster.certify().issue(90).certificate().record.issued.clone().unwrap();
     let window = |from, to| issued.renewal_in(&(cluster.after(from * DAY)..cluster.after(to * DAY)));
     assert_eq!((window(59, 61), window(88, 89)), (None, None));
-    let (server, names, renew_at) = (issued.server.clone(), issued.names.clone(), window(1, 2).unwrap());
+    let server = issued.server.clone();
+    let names = issued.names.clone();
+    let renew_at = window(1, 2).unwrap();
     for (serial, days) in [("another", 60), ("90", 1)] {
         let new = RenewalRescheduled {
             server: server.clone(),

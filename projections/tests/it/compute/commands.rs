@@ -121,7 +121,9 @@ fn new_server() -> NewServer {
 }
 
 fn new_clone() -> NewClone {
-    let (name, replicate, exclusion) = (text("copy"), Some(text("geo")), BackupExclusion::Next);
+    let name = text("copy");
+    let replicate = Some(text("geo"));
+    let exclusion = BackupExclusion::Next;
     NewClone { original: SERVER, name, nic: nic(), replicate, exclusion, is_on: true, with_trunks: false }
 }
 
@@ -129,7 +131,8 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
     let new = new_server();
     let rules =
         Some(OwnRules { modes: vec![(Rule::NotSip, RuleMode::Off)], bad_registrations_per_minute: Some(7) });
-    let (exclusion, name) = (BackupExclusion::Next, Some(text("new")));
+    let exclusion = BackupExclusion::Next;
+    let name = Some(text("new"));
     let change = ServerChange {
         name: name.clone(),
         mac: Some(mac(9)),
@@ -137,8 +140,9 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         rules,
         ..ServerChange::default()
     };
-    let (options, address, [dataset, _]) =
-        (vec![ServerOption::Cpus(Cpus(150))], [10, 1, 0, 2].into(), backups(last(2), true));
+    let options = vec![ServerOption::Cpus(Cpus(150))];
+    let address = [10, 1, 0, 2].into();
+    let [dataset, _] = backups(last(2), true);
     vec![
         ComputeCommand::Report(Report::Due),
         ComputeCommand::MakePool {
@@ -193,9 +197,12 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
 fn commands_about_guests() -> Vec<ComputeCommand> {
     let setup =
         SealedSetup { sealed: Sealed { key: SecretId::new([6; 16]), bytes: vec![7; 3] }, has_ssh_key: true };
-    let (offer, name_servers) = (ImageOffer::Customers(vec![text("acme")]), vec![[10, 1, 0, 53].into()]);
+    let offer = ImageOffer::Customers(vec![text("acme")]);
+    let name_servers = vec![[10, 1, 0, 53].into()];
     let services = NetworkServices { name_servers: name_servers.clone(), has_nat: true };
-    let (name, exclusion, pool) = (text("pbx"), BackupExclusion::Next, Some(text("main")));
+    let name = text("pbx");
+    let exclusion = BackupExclusion::Next;
+    let pool = Some(text("main"));
     let change = NetworkChange { has_decoys: None, name_servers: Some(name_servers), has_nat: Some(false) };
     vec![
         ComputeCommand::Create(new_server(), vec![ServerOption::TimeZone(text("UTC"))], Some(setup)),
@@ -275,7 +282,8 @@ fn foreign_spec() -> ServerSpec {
 
 /// The variants inside [`ComputeCommand::Remote`], in their order.
 fn remote_commands() -> Vec<RemoteCommand> {
-    let (spec, site) = (foreign_spec(), || text("offsite"));
+    let spec = foreign_spec();
+    let site = || text("offsite");
     let new = Box::new(IncomingServer {
         spec: spec.clone(),
         name: Some(text("a")),
@@ -286,8 +294,8 @@ fn remote_commands() -> Vec<RemoteCommand> {
     let dataset =
         Dataset { name: text("vault"), place: main_pool(TWO), retention: last(2), tests_each_backup: true };
     let repository = Repository { location: text("/srv/restic"), secrets: sealed(), keeps_state: true };
-    let (id, policy) =
-        (PairingId::new([6; 16]), SourceChange { quota_bytes: Some(1 << 30), keep_days: Some(7) });
+    let id = PairingId::new([6; 16]);
+    let policy = SourceChange { quota_bytes: Some(1 << 30), keep_days: Some(7) };
     let invitation = NewInvitation {
         name: site(),
         id,
@@ -331,7 +339,8 @@ fn remote_commands() -> Vec<RemoteCommand> {
 
 /// The variants inside [`ComputeCommand::RemoteReport`], in their order.
 fn remote_reports() -> Vec<RemoteReport> {
-    let (copy, site) = (Box::new(found(1, 2, &foreign_spec())), || text("offsite"));
+    let copy = Box::new(found(1, 2, &foreign_spec()));
+    let site = || text("offsite");
     let allowed = vec!["192.0.2.0/24".parse().unwrap()];
     let settings = SettingsAtSource {
         name: text("a"),
@@ -365,7 +374,8 @@ fn remote_reports() -> Vec<RemoteReport> {
 
 /// The variants inside [`ComputeCommand::Partition`], in their order.
 fn customer_commands() -> Vec<ComputeCommand> {
-    let (list, networks) = (AddressList::Deny, vec!["192.0.2.0/24".parse().unwrap()]);
+    let list = AddressList::Deny;
+    let networks = vec!["192.0.2.0/24".parse().unwrap()];
     let commands = [
         CustomerCommand::Unblock(vec![[192, 0, 2, 1].into()]),
         CustomerCommand::List { list, networks: networks.clone(), seconds: Some(60), note: Text::new(b"a") },

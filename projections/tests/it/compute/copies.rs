@@ -61,7 +61,8 @@ impl Cluster {
 
     /// The letters that the last entry has queued.
     pub(super) fn new_letters(&self) -> Vec<String> {
-        let ((index, entry), views) = (self.world.log.last().unwrap(), &self.world.views);
+        let (index, entry) = self.world.log.last().unwrap();
+        let views = &self.world.views;
         assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);
         let enclosures = RenderContext { entry: Some(entry.clone()), ..RenderContext::default() };
         let new = views.mail.outbox.queue(Channel::Mail).waiting().filter(|message| message.index == *index);
@@ -183,7 +184,9 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
     [far, geo(2)].into_iter().for_each(|job| drop(cluster.grant(ComputeCommand::add_schedule(job))));
     for expected in [(2, 2, 4), (4, 4, 6)] {
         ["far", "geo"].iter().for_each(|name| drop(cluster.grant(ComputeCommand::Run((*name).to_owned()))));
-        let (mut most_sent, mut most_received, mut most_open) = (0, 0, 0);
+        let mut most_sent = 0;
+        let mut most_received = 0;
+        let mut most_open = 0;
         while let open @ [oldest, ..] = &cluster.start_due()[..] {
             let received = |host| open.iter().filter(|task| task.work.target().unwrap().host == host).count();
             most_sent = most_sent.max(open.iter().filter(|task| task.at.host == ONE).count());
@@ -288,13 +291,15 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
 #[test]
 fn a_clone_joins_the_replication_job_that_it_names() {
     let mut cluster = Cluster::new();
-    let (original, exclusion) = (cluster.pbx, BackupExclusion::Always);
+    let original = cluster.pbx;
+    let exclusion = BackupExclusion::Always;
     cluster.grant(ComputeCommand::add_schedule(Schedule {
         selection: Selection::Listed(vec![original]),
         ..geo(2)
     }));
     let clone = |job: &str| {
-        let (name, replicate) = ("copy".to_owned(), Some(job.to_owned()));
+        let name = "copy".to_owned();
+        let replicate = Some(job.to_owned());
         ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original,

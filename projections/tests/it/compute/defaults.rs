@@ -18,7 +18,8 @@ impl Cluster {
     /// Sets the copies and the failover of a new cluster, and makes the first copies.
     pub(super) fn choose_safe_defaults(&mut self) {
         [ONE, TWO, THREE].into_iter().for_each(|host| drop(self.promise(host, None)));
-        let (copy_every, failover) = (Some(ReplicationInterval::Default), Some(FailoverMode::Automatic));
+        let copy_every = Some(ReplicationInterval::Default);
+        let failover = Some(FailoverMode::Automatic);
         self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, ..all_off() }));
         self.settle_copies();
     }

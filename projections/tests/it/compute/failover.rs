@@ -292,8 +292,8 @@ fn a_change_by_an_older_command_keeps_the_failover_settings() {
 fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
     for (holder, winner, loser) in [(ONE, TWO, ONE), (THREE, ONE, TWO)] {
         let mut cluster = Cluster::protected(Automatic);
-        let (server, pool) =
-            (cluster.pbx, cluster.state().replicas(cluster.server("pbx")).next().unwrap().place.pool.clone());
+        let server = cluster.pbx;
+        let pool = cluster.state().replicas(cluster.server("pbx")).next().unwrap().place.pool.clone();
         cluster.lose(ONE);
         cluster.report(THREE, Report::FailOver(server));
         let ran = Report::Fencing(projections::decide::FencingReport::RanAlone { server, pool, holder });

@@ -5,7 +5,9 @@ use engine_protocol::{EngineRequest, RunConfig};
 use super::*;
 
 fn add(name: &str, source: &str) -> ComputeCommand {
-    let (name, source, offer) = (name.to_owned(), source.to_owned(), ImageOffer::Customers(Vec::new()));
+    let name = name.to_owned();
+    let source = source.to_owned();
+    let offer = ImageOffer::Customers(Vec::new());
     ComputeCommand::AddImage(NewImage { name, source, host: ONE, pool: None, offer })
 }
 
@@ -85,7 +87,8 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     let zone = |name: &str| {
         ComputeCommand::Change(cluster.pbx, ServerChange::default(), vec![ServerOption::TimeZone(name.to_owned())])
     };
-    let (wrong, right) = (zone("../../etc/shadow"), zone("Europe/Berlin"));
+    let wrong = zone("../../etc/shadow");
+    let right = zone("Europe/Berlin");
     cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");
     cluster.grant(right);
     let config = cluster.next_start();

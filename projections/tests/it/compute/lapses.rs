@@ -47,7 +47,9 @@ fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further(
 
 #[test]
 fn a_message_of_the_source_or_an_election_starts_the_wait_again() {
-    let (mut cluster, mut lapses, later) = (Cluster::protected(Manual), heard(), HEARD * 2);
+    let mut cluster = Cluster::protected(Manual);
+    let mut lapses = heard();
+    let later = HEARD * 2;
     cluster.lose(ONE);
     cluster.take_over(false);
     let lapsed = Report::Lapsed(cluster.task().id);
@@ -91,7 +93,8 @@ fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
 
 #[test]
 fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
-    let (mut cluster, mut lapses) = (Cluster::protected(Automatic), heard());
+    let mut cluster = Cluster::protected(Automatic);
+    let mut lapses = heard();
     lapses.follow(cluster.state(), Duration::ZERO);
     cluster.promise(ONE, Some(LeaseAbsence::Stopped(1_000)));
     cluster.lose(ONE);

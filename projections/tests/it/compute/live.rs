@@ -40,7 +40,8 @@ fn misfit() -> Result<Output, Problem> {
 #[test]
 fn an_iso_needs_a_machine_and_a_disk() {
     let (mut cluster, _) = with_machine();
-    let (new, disk) = (machine("new", "/srv/pbx.ISO"), vec![ServerOption::Disk(1 << 30)]);
+    let new = machine("new", "/srv/pbx.ISO");
+    let disk = vec![ServerOption::Disk(1 << 30)];
     cluster.refuse(create(new.clone()), "invalid_value", "--disk 20G");
     let container = ComputeCommand::Create(NewServer { engine: None, ..new.clone() }, disk.clone(), None);
     cluster.refuse(container, "invalid_value", "--engine qemu");

@@ -167,7 +167,8 @@ fn a_network_gives_only_its_range_and_no_address_of_a_named_system() {
     cluster.refuse(give("10.1.0.21", "10.1.0.20"), "invalid_value", "no range of hosts in 10.1.0.0/24");
     cluster.refuse(give("10.1.0.20", "10.9.0.1"), "invalid_value", "no range of hosts");
     cluster.grant(give("10.1.0.20", "10.1.0.21"));
-    let (network, name) = (address("10.1.0.20").into(), Text::new(b"carrier-sbc"));
+    let network = address("10.1.0.20").into();
+    let name = Text::new(b"carrier-sbc");
     let named = EndpointNamed { network, name, customer: Text::new(b""), by: Actor::System };
     cluster.order(CommandBody::NameEndpoint(named));
 
@@ -261,7 +262,8 @@ fn a_deleted_server_with_backups_keeps_its_name_against_other_customers() {
 fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
     let (mut cluster, _) = with_customers();
     cluster.replicate();
-    let (name, privileges) = ("copier".to_owned(), vec![Privilege::ReplicationEdit.name().to_owned()]);
+    let name = "copier".to_owned();
+    let privileges = vec![Privilege::ReplicationEdit.name().to_owned()];
     let role = Role { name, customer: SYSTEM.to_owned(), privileges, needs_second_factor: false };
     cluster.order(CommandBody::account(RoleDefined { role, before: None }));
     cluster.act_as("copier", &[SYSTEM]);

@@ -10,7 +10,8 @@ use super::*;
 impl Cluster {
     /// The host of `pbx` reports that it serves from now on, in a run that has just begun.
     pub(super) fn serves(&mut self, name: &str) -> Vec<Event> {
-        let (now, server) = (self.world.now, self.server(name));
+        let now = self.world.now;
+        let server = self.server(name);
         let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: Some(2) };
         self.report(server.place.host, Report::Serves(server.id, report))
     }
@@ -57,7 +58,8 @@ fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
     cluster.world.pass(60);
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
     cluster.world.pass(600);
-    let (records, now) = (cluster.outages(), cluster.world.now);
+    let records = cluster.outages();
+    let now = cluster.world.now;
     let causes = Vec::from_iter(records.iter().map(|record| (record.outage.cause, record.outage.lost_since)));
     assert_eq!(causes, [(OutageCause::Stopped, None), (OutageCause::Move, None)]);
     let down = cluster.state().downtime(cluster.state().usage().month_at(now), SYSTEM, cluster.pbx, now);

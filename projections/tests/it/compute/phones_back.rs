@@ -148,7 +148,8 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     cluster.serves("pbx");
     cluster.serves("second");
     assert_eq!(cluster.report(TWO, Report::PhonesBack(last, count(12, &[5, 3]))).len(), 2);
-    let (views, entry) = (&cluster.world.views, cluster.world.log.last().map(|(_, entry)| entry.clone()));
+    let views = &cluster.world.views;
+    let entry = cluster.world.log.last().map(|(_, entry)| entry.clone());
     let message = views.mail.outbox.queue(Channel::Mail).waiting().next_back().unwrap();
     let context = RenderContext { entry, ..RenderContext::default() };
     let text = Writer::new(views, "https://h").render(message, &context).unwrap().text();

@@ -96,8 +96,9 @@ fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
     cluster.act_as("partition-admin", &["acme"]);
     assert!(cluster.ask(quota(Resource::Users, 2)).is_err());
 
-    let (email, role, customers) =
-        ("b@example.net".to_owned(), "viewer".to_owned(), vec!["acme".to_owned()]);
+    let email = "b@example.net".to_owned();
+    let role = "viewer".to_owned();
+    let customers = vec!["acme".to_owned()];
     let profile = Profile { email, role, customers, ..Profile::default() };
     let user = UserCreated { user: UserId::new([0xf0; 16]), profile, password: None, link: None };
     let role = Role {

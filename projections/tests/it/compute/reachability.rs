@@ -29,7 +29,8 @@ impl Cluster {
     }
 
     pub(super) fn restore_named(&mut self, point: RecoveryPointId, name: &str) {
-        let (name, nic) = (Some(name.to_owned()), Some(NicRequest::default()));
+        let name = Some(name.to_owned());
+        let nic = Some(NicRequest::default());
         self.complete(ComputeCommand::Restore { point, name, nic, with_trunks: false });
     }
 
@@ -119,7 +120,8 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
     for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
-        let (spec, nic) = (manifest.spec(), Some(NicRequest::default()));
+        let spec = manifest.spec();
+        let nic = Some(NicRequest::default());
         let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, nic, is_on: true };
         let import = Box::new(NewImport { new, host: None, pool: None, original: None, with_trunks: false });
         let command = if is_vouched {

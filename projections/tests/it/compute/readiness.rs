@@ -9,7 +9,8 @@ use super::*;
 impl Cluster {
     /// The gaps about the hosts' deaths, each with its command.
     pub(super) fn gaps(&self) -> Vec<(GapKind, String)> {
-        let (views, now) = (&self.world.views, self.world.now);
+        let views = &self.world.views;
+        let now = self.world.now;
         let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
         gaps.iter()
             .filter(|gap| gap.kind <= GapKind::Misplaced)

@@ -21,7 +21,8 @@ struct Process {
 
 impl Process {
     fn start(host: HostId) -> Self {
-        let (now, effects) = (Duration::from_secs(1_000), Vec::new());
+        let now = Duration::from_secs(1_000);
+        let effects = Vec::new();
         Self { host, reconciler: Reconciler::new(host, now), now, lease_seconds: 20, effects }
     }
 
@@ -181,7 +182,8 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
 fn a_copy_needs_no_new_list_of_running_servers() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    let (server, generation) = (cluster.pbx, cluster.server("pbx").generation);
+    let server = cluster.pbx;
+    let generation = cluster.server("pbx").generation;
     let mac = cluster.server("pbx").profile.nics.first().map(|nic| nic.mac);
     cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Running(mac) });
     let running = [Running { server, mac, is_impaired: false }];
@@ -216,7 +218,8 @@ fn a_host_without_replicated_servers_stops_asking_for_a_majority() {
 #[test]
 fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found() {
     for absence in [None, Some(LeaseAbsence::ShutDown)] {
-        let (mut cluster, mut process) = (Cluster::protected(Automatic), Process::start(ONE));
+        let mut cluster = Cluster::protected(Automatic);
+        let mut process = Process::start(ONE);
         cluster.promise(ONE, absence);
         let found = cluster.state().leases_of(ONE);
         process.find_none_running(&cluster);
@@ -235,7 +238,8 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
 
 #[test]
 fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
-    let (mut cluster, mut process) = (Cluster::new(), Process::start(ONE));
+    let mut cluster = Cluster::new();
+    let mut process = Process::start(ONE);
     process.round(&mut cluster);
     process.advance(&cluster, 2);
     process.confirm(&cluster, true);
@@ -288,7 +292,8 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
         for _ in 0..failures {
             process.advance(&cluster, 1);
             process.take_lease().unwrap();
-            let (at, problem) = (process.at(&cluster), Problem::new(ProblemCode::EnginesUnreachable, "down"));
+            let at = process.at(&cluster);
+            let problem = Problem::new(ProblemCode::EnginesUnreachable, "down");
             process.reconciler.leases.granted(at, Err(problem), &mut process.effects);
             process.advance(&cluster, 0);
             assert_eq!(process.take_lease(), None, "it pauses");
@@ -311,7 +316,8 @@ fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
 
 #[test]
 fn a_host_revokes_the_long_lease_of_a_takeover_before_it_reports_that_it_is_back() {
-    let (mut cluster, mut process) = (Cluster::protected(Automatic), Process::start(ONE));
+    let mut cluster = Cluster::protected(Automatic);
+    let mut process = Process::start(ONE);
     cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
     cluster.take_over(false);
     assert_eq!(process.round(&mut cluster).unwrap().revoked, [cluster.pbx]);

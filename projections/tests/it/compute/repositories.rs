@@ -151,7 +151,8 @@ fn an_address_with_a_password_is_refused_without_being_quoted() {
 
 #[test]
 fn the_state_is_due_after_each_run_and_after_a_day() {
-    let (mut cluster, mut command) = (Cluster::new(), vault());
+    let mut cluster = Cluster::new();
+    let mut command = vault();
     let RemoteCommand::AddRepository(_, repository) = &mut command else { panic!() };
     repository.keeps_state = true;
     cluster.complete(ComputeCommand::Remote(command));
@@ -315,7 +316,8 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
         cluster.run("nightly");
         cluster.state().points().last().unwrap().clone()
     };
-    let (first, second) = (run(&mut cluster), run(&mut cluster));
+    let first = run(&mut cluster);
+    let second = run(&mut cluster);
     cluster.examine(true, None);
     let copy = FoundRecoveryPoint {
         server: first.server,

@@ -15,14 +15,16 @@ impl Cluster {
 
     /// Joins with the name and the address of the first host.
     pub(super) fn join_as_the_first(&mut self) -> Result<HostId, Rejection> {
-        let (token, role) = (JoinTokenId::new([7; 16]), HostRole::VoterCapable);
+        let token = JoinTokenId::new([7; 16]);
+        let role = HostRole::VoterCapable;
         drop(self.world.submit(CommandBody::IssueJoinToken {
             token,
             verifier: [1; 32],
             role,
             seconds: None,
         }));
-        let (name, peer) = (Text::new(b"host1"), SocketAddr::from(([10, 1, 0, 101], 7100)));
+        let name = Text::new(b"host1");
+        let peer = SocketAddr::from(([10, 1, 0, 101], 7100));
         let join = CommandBody::JoinHost { token, name, addresses: vec![peer.ip()], peer, is_witness: false };
         self.world.submit(join).map(|_| HostId::new(4))
     }
@@ -42,7 +44,8 @@ impl Cluster {
 #[test]
 fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
     let mut cluster = Cluster::new();
-    let (pbx, nic) = (cluster.pbx, cluster.nic("pbx"));
+    let pbx = cluster.pbx;
+    let nic = cluster.nic("pbx");
     cluster.delete_pbx();
     let successor = cluster.create(new("pbx"));
     cluster.refuse(ComputeCommand::Undelete(pbx, None), "already_exists", "--as NEW-NAME");
@@ -142,7 +145,8 @@ fn an_old_volume_on_the_target_is_left_behind_and_fails_no_takeover() {
 #[test]
 fn a_host_reports_only_its_own_addresses_and_none_that_is_taken() {
     let mut cluster = Cluster::new();
-    let (new, taken) = (IpAddr::from([192, 0, 2, 7]), IpAddr::from([10, 1, 0, 102]));
+    let new = IpAddr::from([192, 0, 2, 7]);
+    let taken = IpAddr::from([10, 1, 0, 102]);
     let addresses = vec![new, taken, cluster.nic("pbx").addresses[0].address];
     let report =
         CommandBody::ReportAddresses(HostRenumbered { host: ONE, addresses, peer: None, changed: vec![] });

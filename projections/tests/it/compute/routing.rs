@@ -12,7 +12,8 @@ use super::*;
 pub(super) const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 
 fn public(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
-    let (range, gateway) = (range.parse().unwrap(), gateway.parse().unwrap());
+    let range = range.parse().unwrap();
+    let gateway = gateway.parse().unwrap();
     ServerNetwork { range, gateway, bridge: bridge.to_owned(), ..network("public", "10.9.0.0/24", SYSTEM) }
 }
 

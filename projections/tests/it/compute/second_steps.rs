@@ -29,7 +29,8 @@ fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
 
 #[test]
 fn a_clone_has_neither_the_trunks_nor_the_allowed_addresses_of_its_original() {
-    let (mut cluster, floating) = (Cluster::new(), "10.1.0.3/32".parse::<ipnet::IpNet>().unwrap());
+    let mut cluster = Cluster::new();
+    let floating = "10.1.0.3/32".parse::<ipnet::IpNet>().unwrap();
     let allowed = AllowedAddresses(vec![AllowedAddress::Range(floating)]);
     cluster.grant(set_option(cluster.pbx, ServerOption::AllowedAddresses(allowed)));
     cluster.complete(clone_of(cluster.pbx, "trial"));

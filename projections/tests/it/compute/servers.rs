@@ -118,7 +118,8 @@ fn decoys_are_the_addresses_that_nothing_has_or_had() {
 #[test]
 fn a_mac_address_is_a_nic_s_and_a_conflict_names_the_other_server() {
     let mut cluster = Cluster::new();
-    let (other, taken) = (cluster.create(new("two")), cluster.nic("pbx").mac);
+    let other = cluster.create(new("two"));
+    let taken = cluster.nic("pbx").mac;
     assert_eq!(taken.0[0], 2, "locally administered, and no multicast");
     for (wanted, code, words) in [
         (Mac([0; 6]), "invalid_value", "all zeros"),
@@ -161,7 +162,8 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         }
         cluster.grant(cluster.takeover_from_point());
         cluster.work_until(Some(Step::MakeVolume));
-        let (subject, to) = (cluster.server("pbx").subject(), PoolRef { host: TWO, pool: "main".to_owned() });
+        let subject = cluster.server("pbx").subject();
+        let to = PoolRef { host: TWO, pool: "main".to_owned() };
         let moved = ServerMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };
         assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
         assert_eq!(cluster.nic("pbx").mac == then, !is_in_use);
@@ -237,14 +239,16 @@ impl Cluster {
     /// From now on a new user with this role asks, by a token.
     pub(super) fn act_as(&mut self, role: &str, customers: &[&str]) {
         let number = u8::try_from(self.world.log.len()).unwrap();
-        let (user, token) =
-            (UserId::new([number; 16]), ApiTokenId::parse(&format!("Token{number:03}")).unwrap());
+        let user = UserId::new([number; 16]);
+        let token = ApiTokenId::parse(&format!("Token{number:03}")).unwrap();
         let customers = customers.iter().map(ToString::to_string).collect();
-        let (email, role) = (format!("u{number}@example.net"), role.to_owned());
+        let email = format!("u{number}@example.net");
+        let role = role.to_owned();
         let profile = Profile { email, role, customers, ..Profile::default() };
         let person = profile.person(user);
         self.order(CommandBody::account(UserCreated { user, profile, password: None, link: None }));
-        let (name, narrowing) = ("test".to_owned(), TokenRestrictions::default());
+        let name = "test".to_owned();
+        let narrowing = TokenRestrictions::default();
         self.order(CommandBody::account(ApiTokenCreated {
             user: person,
             token,
@@ -290,7 +294,8 @@ fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
 fn each_command_needs_its_privilege() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    let (pbx, point) = (cluster.pbx, cluster.task().point());
+    let pbx = cluster.pbx;
+    let point = cluster.task().point();
     cluster.act_as("viewer", &[]);
     let pool = ComputeCommand::MakePool {
         host: ONE,
@@ -336,7 +341,9 @@ fn each_command_needs_its_privilege() {
 fn a_customer_sees_and_names_only_its_own() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.task());
+    let pbx = cluster.pbx;
+    let taken = cluster.nic("pbx").mac;
+    let foreign = cluster.task();
     cluster.add_customer("acme");
     let own_network = ServerNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
     cluster.grant(ComputeCommand::add_plain_network(own_network));
@@ -400,7 +407,8 @@ fn a_restored_server_gets_its_former_nic_but_no_network_of_another_customer() {
 #[test]
 fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
     let mut cluster = Cluster::new();
-    let (signer, now) = (Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap(), cluster.world.now);
+    let signer = Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap();
+    let now = cluster.world.now;
     let terms = LicenseTerms {
         key: "D14D7D0E".to_owned(),
         authority: signer.public_key().as_ref().try_into().unwrap(),

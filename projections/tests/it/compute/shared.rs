@@ -48,7 +48,8 @@ impl Cluster {
     }
 
     pub(super) fn share(&mut self, host: HostId, location: &str) {
-        let (mut capabilities, location) = (capabilities(), location.to_owned());
+        let mut capabilities = capabilities();
+        let location = location.to_owned();
         capabilities.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, missing_prerequisite: None });
         self.report(host, Report::Capabilities(Some(capabilities), 20));
     }
@@ -65,7 +66,8 @@ impl Cluster {
 
 #[test]
 fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
-    let (mut cluster, fenced) = (Cluster::on_ceph(), Output::Fenced(vec!["10.1.0.101:0/7".to_owned()]));
+    let mut cluster = Cluster::on_ceph();
+    let fenced = Output::Fenced(vec!["10.1.0.101:0/7".to_owned()]);
     cluster.lose(ONE);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert_eq!(cluster.task().steps(), [Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach]);
@@ -99,7 +101,8 @@ fn a_trouble_of_ceph_moves_no_server() {
 #[test]
 fn what_a_shared_pool_cannot_do_is_refused() {
     let mut cluster = Cluster::on_ceph();
-    let (pbx, name) = (cluster.pbx, "vault".to_owned());
+    let pbx = cluster.pbx;
+    let name = "vault".to_owned();
     cluster.share(THREE, "other/pbx");
     for (command, words) in [
         (ComputeCommand::MoveToPool(pbx, shared(ONE), None), "has pbx already"),
@@ -126,7 +129,8 @@ fn what_a_shared_pool_cannot_do_is_refused() {
 #[test]
 fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
     let mut cluster = Cluster::on_ceph();
-    let (views, now) = (&cluster.world.views, cluster.world.now);
+    let views = &cluster.world.views;
+    let now = cluster.world.now;
     let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
     assert_eq!(gaps.iter().map(|gap| gap.kind).min(), Some(GapKind::NotBackedUp));
     [TWO, THREE].into_iter().for_each(|host| cluster.share(host, "other/pbx"));

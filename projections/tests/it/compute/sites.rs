@@ -15,7 +15,8 @@ fn paired(secret: u8, pin: u8) -> RemoteReport {
 
 impl Cluster {
     fn inviting(quota_bytes: Option<u64>) -> Self {
-        let (mut cluster, policy) = (Self::new(), SourceChange { quota_bytes, keep_days: None });
+        let mut cluster = Self::new();
+        let policy = SourceChange { quota_bytes, keep_days: None };
         let new = NewInvitation {
             name: name(),
             id: PAIRING,
@@ -204,7 +205,8 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
 
 #[test]
 fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot() {
-    let (mut site, last) = (Cluster::serving(), RecoveryPointId::new([2; 16]));
+    let mut site = Cluster::serving();
+    let last = RecoveryPointId::new([2; 16]);
     let status = |open: &[ServerId], done: &[(ServerId, RecoveryPointId)]| RemoteReport::Failbacks {
         site: name(),
         open: open.to_vec(),
@@ -227,7 +229,8 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
 #[test]
 fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
     let mut source = Cluster::as_source();
-    let (pbx, unsent) = (source.pbx, source.create(new("unsent")));
+    let pbx = source.pbx;
+    let unsent = source.create(new("unsent"));
     source.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
     source.hear(&[unsent]);
     assert!(source.server("unsent").is_on, "a site stops no server that was not sent to it");

@@ -26,7 +26,8 @@ impl Cluster {
 fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
-    let (monday, before) = (cluster.snapshot("monday"), cluster.server("pbx").clone());
+    let monday = cluster.snapshot("monday");
+    let before = cluster.server("pbx").clone();
     cluster.grant(ComputeCommand::Rollback(monday));
     assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Stopping);
     cluster.work_until(Some(Step::ReplaceVolume));

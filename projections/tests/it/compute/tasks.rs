@@ -23,7 +23,8 @@ impl Cluster {
 fn a_late_repeated_or_foreign_report_changes_nothing() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
-    let (task, steps) = (cluster.task().id, cluster.task().steps().to_vec());
+    let task = cluster.task().id;
+    let steps = cluster.task().steps().to_vec();
     for due in &steps {
         let host = cluster.task().host();
         for (step, result) in
@@ -112,7 +113,9 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
     cluster.order(CommandBody::MarkHostActive { host: ONE });
     cluster.take_over(false);
-    let (task, step, result) = (cluster.task().id, Step::Stop, Ok(Output::Lapsed));
+    let task = cluster.task().id;
+    let step = Step::Stop;
+    let result = Ok(Output::Lapsed);
     assert_eq!(cluster.actions(TWO), []);
     assert_eq!(cluster.report(TWO, Report::Step { task, step, failures: 0, result }), []);
     cluster.lose(ONE);
@@ -128,7 +131,8 @@ fn a_takeover_starts_a_stopped_server_without_waiting() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
-    let (server, generation) = (cluster.pbx, cluster.server("pbx").generation);
+    let server = cluster.pbx;
+    let generation = cluster.server("pbx").generation;
     cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Stopped(None) });
     cluster.take_over(false);
     assert!(cluster.planned(TWO, &[])[0].after.is_zero());

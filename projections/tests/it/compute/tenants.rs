@@ -47,7 +47,8 @@ fn disk_used(cluster: &Cluster) -> u64 {
 #[test]
 fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
     let (mut cluster, a) = with_customer(9);
-    let (spec, stranger) = (loose_spec(&cluster), ServerId::new([9; 16]));
+    let spec = loose_spec(&cluster);
+    let stranger = ServerId::new([9; 16]);
     let outcome = |cluster: &Cluster, name| {
         let made = &cluster.server(name).profile;
         format!("{} {}", made.customer, dropped_settings(&spec, made).join(","))
@@ -82,7 +83,8 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
     assert_eq!(owners, [SYSTEM, "acme"]);
 
     let restore = |name: &str| {
-        let (name, customer) = (Some(name.to_owned()), Some("acme".to_owned()));
+        let name = Some(name.to_owned());
+        let customer = Some("acme".to_owned());
         NewRestore { point: RecoveryPointId::new([7; 16]), name, nic: None, with_trunks: false, customer }
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::RestoreInto(restore("b"))));

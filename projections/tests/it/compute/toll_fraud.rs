@@ -97,10 +97,12 @@ fn observe_stops_no_burst() {
 #[test]
 fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     let mut cluster = Cluster::new();
-    let (id, host) = (cluster.server("pbx").id, cluster.server("pbx").place.host);
+    let id = cluster.server("pbx").id;
+    let host = cluster.server("pbx").place.host;
     let home = |cluster: &mut Cluster| cluster.ask(set_option(id, ServerOption::HomeOnly(true)));
     assert!(home(&mut cluster).unwrap_err().to_string().contains("--home-country"));
-    let (customer, always_call) = ("system".to_owned(), AlwaysCalled(Vec::from_iter(Country::read("FR"))));
+    let customer = "system".to_owned();
+    let always_call = AlwaysCalled(Vec::from_iter(Country::read("FR")));
     let choose = |mode| {
         ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
             customer: customer.clone(),
@@ -135,7 +137,8 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
 fn under_enforce_a_customer_can_restrict_his_server_and_not_open_it() {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
-    let (id, mode) = (cluster.create(new_in("acme", "a")), Some(RuleMode::Enforce));
+    let id = cluster.create(new_in("acme", "a"));
+    let mode = Some(RuleMode::Enforce);
     cluster.grant(ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
         customer: "acme".to_owned(),
         mode,

@@ -38,7 +38,8 @@ fn days(meter: &Meter) -> Vec<(u32, Usage)> {
 
 #[test]
 fn a_gap_between_readings_loses_nothing_and_is_shared_among_its_days() {
-    let (mut meter, midnight) = (Meter::default(), Timestamp::from_seconds(86_400 * 101));
+    let mut meter = Meter::default();
+    let midnight = Timestamp::from_seconds(86_400 * 101);
     advance(&mut meter, 1_000, midnight.before(HOUR), 0);
     advance(&mut meter, 1_000 + 4 * 3_600, midnight.after(3 * HOUR), 4 * 3_600);
     let of_hours = |hours: u64| Usage {
@@ -57,7 +58,8 @@ fn a_gap_between_readings_loses_nothing_and_is_shared_among_its_days() {
 
 #[test]
 fn a_restart_of_the_server_counts_from_zero_and_a_clock_that_goes_back_loses_no_time() {
-    let (mut meter, start) = (Meter::default(), 86_400 * 100);
+    let mut meter = Meter::default();
+    let start = 86_400 * 100;
     for (ran, at, uptime) in [(1_000, 60, 0), (1_005, 65, 5), (1_010, 10, 10), (2, 15, 15)] {
         advance(&mut meter, ran, Timestamp::from_seconds(start + at), uptime);
     }
@@ -67,10 +69,12 @@ fn a_restart_of_the_server_counts_from_zero_and_a_clock_that_goes_back_loses_no_
 
 #[test]
 fn a_clock_that_jumps_ahead_bills_no_hour_and_ends_no_day_until_it_has_stayed_there() {
-    let (mut meter, noon) = (Meter::default(), Timestamp::from_seconds(86_400 * 100).after(12 * HOUR));
-    let (ahead, hours) = (noon.after(40 * 24 * HOUR), |days: Vec<(u32, Usage)>| {
+    let mut meter = Meter::default();
+    let noon = Timestamp::from_seconds(86_400 * 100).after(12 * HOUR);
+    let ahead = noon.after(40 * 24 * HOUR);
+    let hours = |days: Vec<(u32, Usage)>| {
         Vec::from_iter(days.iter().map(|(day, usage)| (*day, usage.running_millis / 3_600_000)))
-    });
+    };
     advance(&mut meter, 0, noon, 0);
     advance(&mut meter, 3_600, ahead.after(HOUR), 3_600);
     assert_eq!((hours(days(&meter)), meter.proven_time()), (vec![(100, 0), (140, 1)], noon.after(HOUR)));
@@ -85,7 +89,8 @@ fn a_clock_that_jumps_ahead_bills_no_hour_and_ends_no_day_until_it_has_stayed_th
 
 #[test]
 fn of_a_reboot_only_the_uptime_is_billed() {
-    let (mut meter, noon) = (Meter::default(), Timestamp::from_seconds(86_400 * 100).after(12 * HOUR));
+    let mut meter = Meter::default();
+    let noon = Timestamp::from_seconds(86_400 * 100).after(12 * HOUR);
     advance(&mut meter, 100, noon, 100);
     let clocks = Clocks { wall: noon.after(40 * 24 * HOUR), boot: "two", uptime: HOUR };
     meter.advance(&reading(5), clocks, Calendar::UTC, Day(0));
@@ -118,7 +123,8 @@ fn days_and_months_begin_in_the_time_zone_of_the_provider() {
 #[test]
 fn a_day_is_recorded_once_and_a_closed_month_never_changes() {
     let mut cluster = Cluster::new();
-    let (month, subject) = (Month::at(cluster.world.now), cluster.server("pbx").subject());
+    let month = Month::at(cluster.world.now);
+    let subject = cluster.server("pbx").subject();
     let last_day = Calendar::UTC.day_of(month.next().start().before(HOUR)).0;
     let report = |host| {
         let usage = Usage { cpu_micros: 7, ..Usage::default() };

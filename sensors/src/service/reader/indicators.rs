@@ -83,7 +83,8 @@ impl Reader {
         };
         if is_refusal {
             self.note_indicator(transit.from.ip(), is_known_source(), || {
-                let (id, record) = (ids::transaction(message), ids::record(message.to()?.parts()));
+                let id = ids::transaction(message);
+                let record = ids::record(message.to()?.parts());
                 Some(Indicator::NotRegistered { id, record, source: request.source.ip(), status })
             });
         }
@@ -91,12 +92,14 @@ impl Reader {
 
     /// The system has responded to an INVITE that opens a call.
     pub(super) fn note_called(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: bool) {
-        let (message, system) = (transit.message, transit.from.ip());
+        let message = transit.message;
+        let system = transit.from.ip();
         let lacks_callee = Response::of(status) == Response::NoCallee;
         let is_to_other_number =
             lacks_callee && message.to().is_some_and(|to| self.numbers.is_other(system, to.user()));
         self.note_indicator(system, is_known_source, || {
-            let (from, to) = (message.from()?, message.to()?.parts());
+            let from = message.from()?;
+            let to = message.to()?.parts();
             Some(Indicator::Called(Attempt {
                 id: ids::transaction(message),
                 call: ids::call(message),
@@ -124,7 +127,9 @@ impl Reader {
 
     /// The system has sent a request outside a dialog, or repeats it.
     pub(super) fn note_probe(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
-        let (message, system, uri) = (transit.message, transit.from.ip(), Uri::read(uri));
+        let message = transit.message;
+        let system = transit.from.ip();
+        let uri = Uri::read(uri);
         let purpose = match (method, is_relayed(message)) {
             (b"INVITE", is_relayed) => Purpose::Call { is_relayed },
             (b"OPTIONS", false) => Purpose::Check,
@@ -161,7 +166,8 @@ impl Reader {
 
     /// A response to a system counts only if it repeats the branch of the system's request.
     pub(super) fn note_reply(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
-        let (message, system) = (transit.message, transit.to.ip());
+        let message = transit.message;
+        let system = transit.to.ip();
         let Some(probe) = self.probes.get_mut(&(system, ids::transaction(message))) else { return };
         if std::mem::replace(&mut probe.has_response, true) && status < 200 {
             return;
@@ -184,7 +190,8 @@ impl Reader {
     /// A system has sent a segment of a connection.
     pub(crate) fn segment(&mut self, system: SocketAddr, peer: SocketAddr, sent: Sent) {
         let Some(Followed { activity, .. }) = self.systems.get_mut(&system.ip()) else { return };
-        let (ends, connections) = ((system.port(), peer), &mut activity.connections);
+        let ends = (system.port(), peer);
+        let connections = &mut activity.connections;
         let share = if matches!(sent, Sent::Data { .. }) { 1 } else { 2 };
         let has_room =
             connections.len() < MAX_SEGMENTS / share && self.segments < MAX_SEGMENTS_IN_ALL / share;
@@ -220,7 +227,8 @@ impl Reader {
                 self.note(address, Fact::Indicator(indicator), true);
             }
         } else if system.indicators < MAX_INDICATORS && self.indicators < MAX_INDICATORS_IN_ALL {
-            (system.indicators, self.indicators) = (system.indicators + 1, self.indicators + 1);
+            system.indicators = system.indicators + 1;
+            self.indicators = self.indicators + 1;
             system.activity.facts.extend(indicator().map(Fact::Indicator));
         } else {
             system.activity.has_lost_indicators = true;

@@ -36,7 +36,8 @@ impl Visitors {
 
     /// Notes a client's data. Returns whether its session lasts, or it returns.
     pub(super) fn is_regular(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) -> bool {
-        let (key, session) = ((system, client.ip()), (client.port(), now));
+        let key = (system, client.ip());
+        let session = (client.port(), now);
         let Some(known) = self.0.get_mut(&key).filter(|it| now.since(it.visited_at) < FORGOTTEN_AFTER) else {
             self.0.insert(key, Visitor { session, visits: 1, visited_at: now });
             return false;
@@ -45,7 +46,8 @@ impl Visitors {
             known.session = session;
         }
         if VISITS_APART <= now.since(known.visited_at) {
-            (known.visits, known.visited_at) = (known.visits.saturating_add(1), now);
+            known.visits = known.visits.saturating_add(1);
+            known.visited_at = now;
         }
         VISITS <= known.visits || LASTS_AFTER <= now.since(known.session.1)
     }

@@ -48,7 +48,8 @@ impl Tracker {
             let Some(own) = self.systems.get_mut(&address).filter(|system| system.owner == Some(server)) else {
                 continue;
             };
-            (self.has_changed, self.imports) = (true, self.imports + 1);
+            self.has_changed = true;
+            self.imports = self.imports + 1;
             if arrival == Arrival::Restored {
                 own.merge_connections(former.connections, false, now);
                 continue;

@@ -45,7 +45,8 @@ fn a_carrier_fails_if_it_refuses_four_numbers_or_eight_calls_in_a_row() {
 
 #[test]
 fn calls_that_a_carrier_refuses_count_as_failed_whatever_the_caller_hears() {
-    let (mut host, [phone]) = (Host::with_twin(), office(1));
+    let mut host = Host::with_twin();
+    let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     for (number, status) in [(1, 486), (2, 403), (3, 403), (4, 403), (5, 403)] {
         let challenged = host.reach(CARRIER, "INVITE", number, &[]);
@@ -62,7 +63,8 @@ fn calls_that_a_carrier_refuses_count_as_failed_whatever_the_caller_hears() {
 
 #[test]
 fn neither_a_phone_nor_the_target_of_a_relayed_call_is_a_carrier() {
-    let (mut host, [phone]) = (Host::new(), office(1));
+    let mut host = Host::new();
+    let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     for number in 0..10 {
         let relayed =

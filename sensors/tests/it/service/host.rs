@@ -138,8 +138,10 @@ impl Host {
     }
 
     pub(super) fn ask_to_register(&mut self, number: u16, seconds: u32) -> Sent {
-        let (record, seconds) = (format!("<sip:{number}@pbx>"), seconds.to_string());
-        let (from, contact) = (format!("{record};tag=t"), contact(number));
+        let record = format!("<sip:{number}@pbx>");
+        let seconds = seconds.to_string();
+        let from = format!("{record};tag=t");
+        let contact = contact(number);
         let headers = [
             ("From", &*from),
             ("To", &record),
@@ -167,7 +169,8 @@ impl Host {
 
     /// A request in a call of a phone, from the system or to it.
     pub(super) fn in_call(&mut self, call: &str, method: &str, is_from_system: bool) -> Sent {
-        let (caller, callee) = ("<sip:0@pbx>;tag=caller", "<sip:0@pbx>;tag=callee");
+        let caller = "<sip:0@pbx>;tag=caller";
+        let callee = "<sip:0@pbx>;tag=callee";
         if is_from_system {
             self.ask((PBX, desk(0)), method, &[("Call-ID", call), ("From", callee), ("To", caller)])
         } else {
@@ -253,7 +256,8 @@ impl Host {
     /// A REGISTER without a response.
     pub(super) fn knock(&mut self, phone: Device, seconds: u32, more: &[(&str, &str)]) -> Sent {
         let record = format!("<sip:{}@pbx>", phone.user);
-        let (from, contact) = (format!("{record};tag=t"), format!("<sip:{}@{}>", phone.user, phone.at));
+        let from = format!("{record};tag=t");
+        let contact = format!("<sip:{}@{}>", phone.user, phone.at);
         let seconds = seconds.to_string();
         let headers = [
             ("From", &*from),
@@ -281,7 +285,8 @@ impl Host {
 
     /// A call to the system, and its response.
     pub(super) fn dial(&mut self, (source, caller): (SocketAddrV4, u16), callee: u32, status: u16) -> Sent {
-        let (from, to) = (format!("<sip:{caller}@pbx>;tag=t"), format!("<sip:{callee}@pbx>"));
+        let from = format!("<sip:{caller}@pbx>;tag=t");
+        let to = format!("<sip:{callee}@pbx>");
         let sent = self.ask((source, PBX), "INVITE", &[("From", &from), ("To", &to)]);
         self.answer(&sent, status, &[]);
         sent

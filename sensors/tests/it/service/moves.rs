@@ -14,7 +14,8 @@ use crate::wire::PBX;
 
 /// A host at whose server every part fails.
 fn troubled() -> (Host, Outcomes) {
-    let (mut host, phones) = (Host::new(), office::<3>(1));
+    let mut host = Host::new();
+    let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
     host.sign_on(&office::<3>(2), 60);
     register(&mut host, "line1", 403);
@@ -55,7 +56,9 @@ fn a_late_packet_in_a_named_network_does_not_hide_the_phones_of_a_server_that_ha
 
 #[test]
 fn what_the_new_host_has_seen_itself_wins() {
-    let ((mut next, bytes), [one], [two]) = (troubled().0.successor(15), office(1), office(2));
+    let (mut next, bytes) = troubled().0.successor(15);
+    let [one] = office(1);
+    let [two] = office(2);
     next.sign_on(&[one, two], 600);
     next.dial((one.at, one.user), 1, 200);
     next.dial_out(1, 200);
@@ -76,7 +79,8 @@ fn what_the_new_host_has_seen_itself_wins() {
 #[test]
 fn the_outage_of_a_move_is_blamed_on_no_office_and_no_carrier() {
     for gap in [15, 300] {
-        let (mut host, phones) = (Host::new(), office::<3>(1));
+        let mut host = Host::new();
+        let phones = office::<3>(1);
         host.sign_on(&phones, 60);
         host.check(&phones);
         host.register_trunk(&[200]);
@@ -100,7 +104,8 @@ fn the_outage_of_a_move_is_blamed_on_no_office_and_no_carrier() {
 
 #[test]
 fn an_office_that_goes_after_a_move_is_missed() {
-    let (mut host, phones) = (Host::new(), office::<3>(1));
+    let mut host = Host::new();
+    let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
     host.check(&phones);
     let mut next = host.moved(15);

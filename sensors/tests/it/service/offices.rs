@@ -26,7 +26,8 @@ fn host() -> Host {
 
 #[test]
 fn an_office_that_no_longer_answers_is_gone_until_one_of_its_phones_is_back() {
-    let (mut host, phones) = (host(), office::<3>(1));
+    let mut host = host();
+    let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
     assert_eq!(host.check_unanswered(&phones).unreachable, 0, "they have never answered");
     host.check(&phones);
@@ -45,7 +46,8 @@ fn an_office_that_no_longer_answers_is_gone_until_one_of_its_phones_is_back() {
 
 #[test]
 fn one_unanswered_packet_makes_no_phone_unreachable() {
-    let (mut host, [phone]) = (host(), office(1));
+    let mut host = host();
+    let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     host.check(&[phone]);
     host.reach(phone.at, "OPTIONS", 100, &[]);
@@ -54,7 +56,8 @@ fn one_unanswered_packet_makes_no_phone_unreachable() {
 
 #[test]
 fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
-    let (mut host, phones) = (host(), office::<3>(1));
+    let mut host = host();
+    let phones = office::<3>(1);
     phones.iter().for_each(|phone| host.connect(phone.at, PBX));
     host.sign_on(&phones, 3_600);
     host.after(60);
@@ -70,7 +73,8 @@ fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
 #[test]
 fn a_connection_that_ends_at_once_or_with_the_system_says_nothing_of_its_phone() {
     for (kept, restarts) in [(1, false), (60, true)] {
-        let (mut host, [phone]) = (host(), office(1));
+        let mut host = host();
+        let [phone] = office(1);
         host.connect(phone.at, PBX);
         host.sign_on(&[phone], 3_600);
         host.after(kept);
@@ -87,7 +91,8 @@ fn a_connection_that_ends_at_once_or_with_the_system_says_nothing_of_its_phone()
 #[test]
 fn two_phones_are_missed_if_they_had_been_there_for_a_night() {
     for (hours, expected) in [(15, Works), (17, gone(1, 2))] {
-        let (mut host, phones) = (host(), office::<2>(1));
+        let mut host = host();
+        let phones = office::<2>(1);
         for _ in 0..hours {
             host.sign_on(&phones, 3_700);
             host.after(3_600);
@@ -98,7 +103,10 @@ fn two_phones_are_missed_if_they_had_been_there_for_a_night() {
 
 #[test]
 fn an_evening_is_no_outage() {
-    let (mut host, mixed, laptops, polite) = (host(), office::<5>(1), office::<3>(2), office::<3>(3));
+    let mut host = host();
+    let mixed = office::<5>(1);
+    let laptops = office::<3>(2);
+    let polite = office::<3>(3);
     host.sign_on(&mixed[..2], WEEK);
     host.sign_on(&mixed[2..], 60);
     host.sign_on(&polite, 60);
@@ -117,7 +125,9 @@ fn an_evening_is_no_outage() {
 
 #[test]
 fn all_phones_of_a_system_are_judged_together_too() {
-    let ([one], [two], [three]) = (office(1), office(2), office(3));
+    let [one] = office(1);
+    let [two] = office(2);
+    let [three] = office(3);
     for (phones, expected) in
         [(&[one][..], Unknown), (&[one, two], gone(2, 2)), (&[one, two, three], gone(3, 3))]
     {
@@ -131,7 +141,8 @@ fn all_phones_of_a_system_are_judged_together_too() {
 
 #[test]
 fn an_office_is_back_when_one_of_its_phones_registers_from_a_new_address() {
-    let (mut host, phones) = (host(), office::<4>(1));
+    let mut host = host();
+    let phones = office::<4>(1);
     host.sign_on(&phones, 60);
     assert_eq!(host.outcomes(70).offices, gone(1, 4));
     let at = |address: &str| address.parse::<SocketAddrV4>().unwrap();
@@ -143,7 +154,8 @@ fn an_office_is_back_when_one_of_its_phones_registers_from_a_new_address() {
 
 #[test]
 fn a_dismissed_office_is_missed_again_only_after_it_was_back() {
-    let (mut host, phones) = (host(), office::<3>(1));
+    let mut host = host();
+    let phones = office::<3>(1);
     for _ in 0..2 {
         host.sign_on(&phones, 600);
         host.check(&phones);

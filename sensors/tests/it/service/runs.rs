@@ -70,7 +70,8 @@ fn a_live_move_keeps_calls_and_connections_and_awaits_no_phone() {
 
 #[test]
 fn a_restored_server_gets_the_connections_of_the_removed_one_and_nothing_else() {
-    let (mut host, [phone]) = (Host::new(), office(1));
+    let mut host = Host::new();
+    let [phone] = office(1);
     host.sign_on_over_tcp(&[phone]);
     host.call("long", &[]);
     let (mut next, bytes) = host.successor(60);
@@ -83,7 +84,8 @@ fn a_restored_server_gets_the_connections_of_the_removed_one_and_nothing_else() 
 
 #[test]
 fn only_the_connections_that_the_server_had_are_dead_until_it_resets_them() {
-    let (mut host, [kept, closed, unused]) = (Host::new(), office(1));
+    let mut host = Host::new();
+    let [kept, closed, unused] = office(1);
     host.sign_on_over_tcp(&[kept, closed]);
     host.segment((PBX, closed.at), RST, b"");
     host.connect(unused.at, PBX);
@@ -120,7 +122,8 @@ fn dead_connections_outlast_a_power_cut_of_their_host_and_are_forgotten_later() 
 
 #[test]
 fn unknown_sources_connections_do_not_push_out_those_of_phones() {
-    let (mut host, phones) = (Host::new(), office::<1>(1));
+    let mut host = Host::new();
+    let phones = office::<1>(1);
     host.sign_on_over_tcp(&phones);
     for port in 1_024..40_000 {
         host.segment((PBX, SocketAddrV4::new([192, 0, 2, 77].into(), port)), ACK, b"\r\n");
@@ -136,8 +139,11 @@ fn unknown_sources_connections_do_not_push_out_those_of_phones() {
 #[test]
 fn a_phone_is_back_when_it_registers_or_answers_and_others_are_named_by_their_office() {
     for is_moved in [false, true] {
-        let (mut host, connected, checked, brief, quiet) =
-            (Host::new(), office::<3>(1), office::<2>(2), office::<1>(3), office::<2>(4));
+        let mut host = Host::new();
+        let connected = office::<3>(1);
+        let checked = office::<2>(2);
+        let brief = office::<1>(3);
+        let quiet = office::<2>(4);
         host.sign_on(&office::<1>(5), 60);
         host.after(100);
         host.sign_on_over_tcp(&connected);
@@ -167,7 +173,8 @@ fn a_phone_is_back_when_it_registers_or_answers_and_others_are_named_by_their_of
 
 #[test]
 fn a_phone_that_is_quicker_than_the_former_host_s_answer_is_back() {
-    let (mut host, phones) = (Host::new(), office::<2>(1));
+    let mut host = Host::new();
+    let phones = office::<2>(1);
     host.sign_on_over_tcp(&phones);
     let (mut next, bytes) = host.successor(5);
     next.sign_on_over_tcp(&[from_another_port(phones[0])]);

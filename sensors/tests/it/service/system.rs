@@ -28,7 +28,8 @@ pub(super) fn ask_unanswered(host: &mut Host, phones: &[Device], meanwhile: impl
 
 #[test]
 fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond() {
-    let (mut host, [phone]) = (Host::with_twin(), office(1));
+    let mut host = Host::with_twin();
+    let [phone] = office(1);
     host.sign_on(&[phone], 600);
     let others = [Device { user: 7, ..phone }, Device { at: unknown_source(1), ..phone }];
     assert_eq!(ask_unanswered(&mut host, &others, |_| {}).responses, Works);
@@ -46,7 +47,9 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
 
 #[test]
 fn an_office_that_the_system_drops_fails_until_that_office_gets_a_response() {
-    let (mut host, [dropped], [served]) = (Host::new(), office(1), office(2));
+    let mut host = Host::new();
+    let [dropped] = office(1);
+    let [served] = office(2);
     host.sign_on(&[dropped, served], 600);
     assert_eq!(ask_unanswered(&mut host, &[dropped], |_| {}).responses, Fails(()));
     assert_eq!(ask_unanswered(&mut host, &[dropped], |host| host.sign_on(&[served], 600)).responses, Fails(()));
@@ -58,7 +61,9 @@ fn an_office_that_the_system_drops_fails_until_that_office_gets_a_response() {
 
 #[test]
 fn an_outage_of_all_ends_though_a_laptop_that_had_asked_is_shut() {
-    let (mut host, [desk], [laptop]) = (Host::new(), office(1), office(2));
+    let mut host = Host::new();
+    let [desk] = office(1);
+    let [laptop] = office(2);
     host.sign_on(&[desk, laptop], 600);
     assert_eq!(ask_unanswered(&mut host, &[desk, laptop], |_| {}).responses, Fails(()));
     host.sign_on(&[desk], 600);
@@ -67,7 +72,8 @@ fn an_outage_of_all_ends_though_a_laptop_that_had_asked_is_shut() {
 
 #[test]
 fn a_flood_of_unknown_sources_neither_raises_nor_hides_a_failure() {
-    let (mut host, [phone]) = (Host::new(), office(1));
+    let mut host = Host::new();
+    let [phone] = office(1);
     let known = crate::wire::phone(phone.at.ip().octets(), phone.at.port(), "100");
     host.wire.try_to_register(&known, crate::wire::PASSWORD, crate::wire::Registrar::Checks);
     host.sign_on(&[phone], 600);
@@ -111,10 +117,12 @@ fn registrations_fail_by_three_faults_or_by_refusals_of_several_phones() {
 
 #[test]
 fn a_challenge_is_no_refusal_unless_it_is_for_credentials_with_a_good_nonce() {
-    let (mut host, phones) = (Host::new(), office::<3>(1));
+    let mut host = Host::new();
+    let phones = office::<3>(1);
     host.sign_on(&phones, 600);
     for phone in phones.repeat(3) {
-        let (plain, signed) = (host.knock(phone, 600, &[]), host.knock(phone, 600, &[CREDENTIALS]));
+        let plain = host.knock(phone, 600, &[]);
+        let signed = host.knock(phone, 600, &[CREDENTIALS]);
         host.answer(&plain, 401, &[]);
         host.answer(&signed, 401, &[("WWW-Authenticate", r#"Digest realm="pbx", nonce="m", stale=true"#)]);
     }
@@ -123,7 +131,8 @@ fn a_challenge_is_no_refusal_unless_it_is_for_credentials_with_a_good_nonce() {
 
 #[test]
 fn phones_that_fail_while_another_succeeds_count_no_more_until_they_succeed() {
-    let (mut host, phones) = (Host::new(), office::<4>(1));
+    let mut host = Host::new();
+    let phones = office::<4>(1);
     host.sign_on(&phones, 600);
     host.turn_down(&phones[1..], 403);
     host.restart_palisade(600);
@@ -140,7 +149,9 @@ fn phones_that_fail_while_another_succeeds_count_no_more_until_they_succeed() {
 
 #[test]
 fn phones_that_lapse_because_the_system_refuses_them_are_no_gone_office() {
-    let (mut host, phones, [other]) = (Host::new(), office::<3>(1), office(2));
+    let mut host = Host::new();
+    let phones = office::<3>(1);
+    let [other] = office(2);
     host.sign_on(&phones, 60);
     host.after(40);
     host.turn_down(&phones, 503);
@@ -174,7 +185,8 @@ fn calls_fail_by_five_refusals_in_ten_minutes_or_eight_in_a_row() {
 
 #[test]
 fn the_calls_of_phones_and_of_carriers_are_judged_apart() {
-    let (mut host, [phone]) = (Host::new(), office(1));
+    let mut host = Host::new();
+    let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     host.register_trunk(&[200]);
     (1..=5).for_each(|caller| drop(host.dial((CARRIER, caller), 600, 403)));
@@ -187,7 +199,9 @@ fn the_calls_of_phones_and_of_carriers_are_judged_apart() {
 
 #[test]
 fn neither_shut_laptops_nor_a_carrier_make_the_calls_of_a_system_fail() {
-    let (mut host, [desk], laptops) = (Host::new(), office(1), office::<4>(2));
+    let mut host = Host::new();
+    let [desk] = office(1);
+    let laptops = office::<4>(2);
     host.sign_on(&[desk], 3_600);
     host.sign_on(&laptops, 60);
     host.after(60);
@@ -203,7 +217,9 @@ fn neither_shut_laptops_nor_a_carrier_make_the_calls_of_a_system_fail() {
 
 #[test]
 fn calls_to_phones_that_have_left_for_the_weekend_are_no_failure() {
-    let (mut host, [desk], [shut, signed_off]) = (Host::new(), office(1), office(2));
+    let mut host = Host::new();
+    let [desk] = office(1);
+    let [shut, signed_off] = office(2);
     host.register_trunk(&[200]);
     host.sign_on(&[shut, signed_off], 60);
     host.sign_on(&[signed_off], 0);
@@ -220,7 +236,8 @@ fn calls_to_phones_that_have_left_for_the_weekend_are_no_failure() {
 
 #[test]
 fn a_dismissed_failure_of_the_system_comes_back_only_by_new_evidence() {
-    let (mut host, phones) = (Host::new(), office::<3>(1));
+    let mut host = Host::new();
+    let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
     let fail = |host: &mut Host| {
         host.after(1);
@@ -245,7 +262,8 @@ fn a_dismissed_failure_of_the_system_comes_back_only_by_new_evidence() {
 
 #[test]
 fn without_a_sensor_the_outcomes_are_unknown() {
-    let (mut host, phones) = (Host::new(), office::<3>(1));
+    let mut host = Host::new();
+    let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
     host.turn_down(&phones, 503);
     assert_eq!(host.summary().served, Some((host.wire.now, PBX.port())));

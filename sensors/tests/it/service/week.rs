@@ -81,7 +81,9 @@ impl Week {
     }
 
     fn live(&mut self, place: usize) {
-        let (kind, was_on, time) = (self.members[place].kind, self.members[place].is_on, self.now % DAY);
+        let kind = self.members[place].kind;
+        let was_on = self.members[place].is_on;
+        let time = self.now % DAY;
         if kind == Kind::Laptop && time == 0 {
             let works = self.now < 5 * DAY && self.below(10) != 0;
             let hours = 7 * HOUR + self.below(2 * HOUR)..16 * HOUR + self.below(2 * HOUR);
@@ -104,7 +106,8 @@ impl Week {
         member.is_on = is_on;
         if is_on && member.refresh_at <= self.now {
             let seconds = if kind == Kind::Desk { 3_600 } else { 900 };
-            (member.refresh_at, member.registered_until) = (self.now + seconds * 9 / 10, self.now + seconds);
+            member.refresh_at = self.now + seconds * 9 / 10;
+            member.registered_until = self.now + seconds;
             let plain = self.host.knock(member.device, seconds as u32, &[]);
             self.host.answer(&plain, 401, &[]);
             self.host.sign_on(&[member.device], seconds as u32);
@@ -158,7 +161,8 @@ impl Week {
         if !self.happens_every(if is_busy { 30 } else { 1_200 }) {
             return;
         }
-        let (outsider, (caller, is_on)) = (self.below(9_000) as u16, self.any_member());
+        let outsider = self.below(9_000) as u16;
+        let (caller, is_on) = self.any_member();
         match self.below(3) {
             0 => self.call_member((CARRIER, outsider)),
             1 if is_on => self.call_member((caller.at, caller.user)),
@@ -171,7 +175,8 @@ impl Week {
         if self.happens_every(HOUR) {
             let scanner = self.outsider(0xc612_0000);
             for number in 0..20 {
-                let (known, status) = (self.any_member().0, [401, 403, 503][self.below(3) as usize]);
+                let known = self.any_member().0;
+                let status = [401, 403, 503][self.below(3) as usize];
                 self.host.turn_down(&[Device { at: scanner, ..known }], status);
                 self.host.dial((scanner, known.user), number, status);
                 self.host.ask((scanner, PBX), "OPTIONS", &[]);
@@ -199,7 +204,8 @@ impl Week {
 
 #[test]
 fn nothing_fails_in_an_ordinary_week_of_twenty_offices() {
-    let (mut week, mut last) = (Week::new(66), Outcomes::default());
+    let mut week = Week::new(66);
+    let mut last = Outcomes::default();
     while week.now < 7 * DAY {
         week.step();
         let summary = week.host.summary();

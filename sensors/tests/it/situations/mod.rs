@@ -259,7 +259,10 @@ fn situations() -> Vec<&'static Situation> {
 
 #[test]
 fn forty_situations_are_judged_correctly() {
-    let (mut honest, mut blocked, mut attacks, mut found) = (0, 0, 0, 0);
+    let mut honest = 0;
+    let mut blocked = 0;
+    let mut attacks = 0;
+    let mut found = 0;
     let mut wrong = Vec::new();
     eprintln!("{:45} {:>15} {:>13}", "situation", "honest blocked", "attacks found");
     for situation in situations() {
@@ -270,7 +273,8 @@ fn forty_situations_are_judged_correctly() {
             0 => String::new(),
             count => format!("  and {count} others blocked"),
         };
-        let (of_honest, of_attacks) = (situation.honest.len(), situation.attacks.len());
+        let of_honest = situation.honest.len();
+        let of_attacks = situation.attacks.len();
         eprintln!("{:45} {hit:>9} of {of_honest:>2} {seen:>8} of {of_attacks:>2}{others}", situation.name);
         honest += of_honest;
         blocked += hit;
@@ -278,7 +282,8 @@ fn forty_situations_are_judged_correctly() {
         found += seen;
         if !judged.is_right() {
             let Judged { blocked, missed, .. } = judged;
-            let (name, about) = (situation.name, situation.about);
+            let name = situation.name;
+            let about = situation.about;
             wrong.push(format!("{name}: blocked {blocked:?}{others}; missed {missed:?}. {about}"));
         }
     }
@@ -295,7 +300,8 @@ fn the_truth_does_not_contradict_itself() {
     let documentation = ["192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24"];
     let networks = documentation.map(|network| network.parse::<Ipv4Net>().unwrap());
     for situation in situations {
-        let (name, about) = (situation.name, situation.about);
+        let name = situation.name;
+        let about = situation.about;
         assert!(about.ends_with('.'), "{name} has a description");
         let guilty: BTreeSet<&Address> = situation.attacks.iter().flat_map(Attack::addresses).collect();
         let innocent: BTreeSet<&Address> = situation.honest.iter().collect();

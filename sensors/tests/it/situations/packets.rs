@@ -62,7 +62,8 @@ impl Connection {
     }
 
     pub(super) fn close(self, wire: &mut Wire) {
-        let (there, back) = ((self.client, self.server), (self.server, self.client));
+        let there = (self.client, self.server);
+        let back = (self.server, self.client);
         wire.frame(&packet(there, (self.said, self.heard), ACK | FIN, &[]));
         wire.frame(&packet(back, (self.heard, self.said + 1), ACK | FIN, &[]));
         wire.frame(&packet(there, (self.said + 1, self.heard + 1), ACK, &[]));

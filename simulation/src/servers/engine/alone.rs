@@ -41,7 +41,8 @@ impl Engine {
         let Startable { epoch_token, definition, exclusivity } = server.clone();
         if let (Exclusivity::Standby(_, point), false) = (exclusivity, self.borrowed.contains(&server)) {
             self.find(ceph, epoch_token.server).ok()?.is_none().then_some(())?;
-            let (pool, contents) = (definition.pool.clone(), Contents::Point { of: epoch_token.server, point });
+            let pool = definition.pool.clone();
+            let contents = Contents::Point { of: epoch_token.server, point };
             let setup = GuestSetup::default();
             self.finish(
                 ceph,

@@ -90,7 +90,8 @@ impl Engine {
     }
 
     fn inherit(&mut self, ceph: &mut Ceph, wanted: &OrphanedImage) -> Result<(), Problem> {
-        let (server, epoch) = (wanted.epoch_token.server, ceph.inherit(self.host, wanted.epoch_token)?);
+        let server = wanted.epoch_token.server;
+        let epoch = ceph.inherit(self.host, wanted.epoch_token)?;
         let key = wanted.keep_as.map(|point| (SHARED.to_owned(), server, point));
         if wanted.engine.is_none() {
             ceph.store.forget(server);

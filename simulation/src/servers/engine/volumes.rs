@@ -96,7 +96,8 @@ impl Engine {
             };
         }
         let record = self.records.entry(server).or_default();
-        (record.volume, record.second) = (Some((pool.to_owned(), epoch_token.epoch)), present);
+        record.volume = Some((pool.to_owned(), epoch_token.epoch));
+        record.second = present;
         self.store(ceph, pool, server)?.drafts.insert(server);
         Ok(true)
     }
@@ -203,14 +204,16 @@ impl Engine {
         }
         let record = self.records.entry(server).or_default();
         let kept = record.second.take().filter(|second| second != pool);
-        (record.volume, record.dropped) =
-            (kept.map(|kept| (kept, epoch)).or(record.volume.take()), Some(epoch));
+        record.volume = kept.map(|kept| (kept, epoch)).or(record.volume.take());
+        record.dropped = Some(epoch);
         Ok(())
     }
 
     pub(super) fn snapshot(&mut self, ceph: &mut Ceph, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         let (pool, writes) = self.find(ceph, server)?.ok_or_else(|| problem(ProblemCode::Missing))?;
-        let (defect, store, key) = (self.defect, self.store(ceph, &pool, server)?, (pool, server, point));
+        let defect = self.defect;
+        let store = self.store(ceph, &pool, server)?;
+        let key = (pool, server, point);
         if defect != Some(EngineDefect::DroppedComesBack) {
             store.refuse_dropped(&key)?;
         }
@@ -234,7 +237,8 @@ impl Engine {
     }
 
     pub(super) fn drop_snapshot(&mut self, ceph: &mut Ceph, key: Key) -> Result<(), Problem> {
-        let (is_shared, server) = (key.0 == SHARED, key.1);
+        let is_shared = key.0 == SHARED;
+        let server = key.1;
         if is_shared && self.remove_if_empty(ceph, server, false).map(|()| !self.images.contains_key(&server))? {
             return Ok(());
         }

@@ -13,7 +13,8 @@ use super::world::{Side, World};
 impl World {
     pub(super) fn certify(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        let (directory, email) = ("https://ca.example.com".to_owned(), "ops@example.com".to_owned());
+        let directory = "https://ca.example.com".to_owned();
+        let email = "ops@example.com".to_owned();
         let settings =
             AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
         let account = AcmeSet { settings, key: Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() } };

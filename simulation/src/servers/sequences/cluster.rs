@@ -152,7 +152,8 @@ impl Cluster {
     pub(super) fn join(&mut self) {
         let host = HostId::new(self.machines.len() as u64 + 1);
         self.add_machine(host);
-        let (name, addresses) = (Text::new(format!("h{host}").as_bytes()), vec![address_of(host)]);
+        let name = Text::new(format!("h{host}").as_bytes());
+        let addresses = vec![address_of(host)];
         self.lead(CommandBody::EnrolHost { host, name, addresses, peer: None });
     }
 
@@ -182,7 +183,8 @@ impl Cluster {
         };
         self.machines.insert(host, machine);
         let mut engine = Engine::new(host, None);
-        (engine.has_machines, engine.is_written_to) = (true, true);
+        engine.has_machines = true;
+        engine.is_written_to = true;
         self.site.engines.insert(host, engine);
         self.site.shells.insert(host, Shell::default());
     }
@@ -195,7 +197,8 @@ impl Cluster {
         own.power = power;
         self.site.phones.frozen.remove(&host);
         if power == Power::On {
-            (own.booted_at, own.is_confirmed) = (self.now, false);
+            own.booted_at = self.now;
+            own.is_confirmed = false;
             self.site.boot(host);
         } else {
             self.site.cut_power(host);
@@ -207,7 +210,10 @@ impl Cluster {
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
         self.site.phones.frozen.remove(&host);
         self.machines.entry(host).and_modify(|machine| {
-            (machine.is_cut, machine.is_hung, machine.is_crashed, machine.connected_since) = (is_cut, false, false, self.now);
+            machine.is_cut = is_cut;
+            machine.is_hung = false;
+            machine.is_crashed = false;
+            machine.connected_since = self.now;
         });
         self.count_votes();
     }
@@ -231,8 +237,8 @@ impl Cluster {
         let is_connected = |machine: &Machine| {
             machine.is_connected() || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
         };
-        let (all, here) =
-            (voters.clone().count(), voters.filter(|host| self.is(**host, is_connected)).count());
+        let all = voters.clone().count();
+        let here = voters.filter(|host| self.is(**host, is_connected)).count();
         self.leader = (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
         for (host, machine) in &mut self.machines {
             if self.leader.is_some() && is_connected(machine) && members.contains(host) {
@@ -366,7 +372,8 @@ impl Cluster {
 
     fn run_housekeeping(&mut self) {
         let (now, Some((lapses, since))) = (self.now, &mut self.leader) else { return };
-        let (mut marks, mut pings) = (Vec::new(), Vec::new());
+        let mut marks = Vec::new();
+        let mut pings = Vec::new();
         for (host, machine) in &mut self.machines {
             if machine.in_majority_since.is_some() {
                 machine.old_state.take_if(|_| machine.booted_at + CATCHING_UP <= now);
@@ -379,7 +386,8 @@ impl Cluster {
                     Progress { applied: LogIndex::default(), is_behind: machine.is_hung, misses_renewals: false },
                 ));
             }
-            let (host, last_heard) = (*host, START.after(machine.heard_at));
+            let host = *host;
+            let last_heard = START.after(machine.heard_at);
             marks.extend(match self.model.host_is_active(host) {
                 Some(false) if machine.heard_at == now => Some(CommandBody::MarkHostActive { host }),
                 Some(true)

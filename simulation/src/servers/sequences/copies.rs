@@ -31,10 +31,12 @@ impl World {
     }
 
     pub(super) fn replicate(&mut self, choice: &mut Choice) -> Option<()> {
-        let (host, keep) = (choice.host(self, |_| true)?, if choice.chance(500) { 1 } else { 2 });
+        let host = choice.host(self, |_| true)?;
+        let keep = if choice.chance(500) { 1 } else { 2 };
         let modes =
             [FailoverMode::Automatic, FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
-        let (name, mode) = (format!("to-h{host}"), *choice.prng.pick(&modes)?);
+        let name = format!("to-h{host}");
+        let mode = *choice.prng.pick(&modes)?;
         let new = schedule(&name, Destination::Host(host, keep), choice);
         let line =
             format!("replication add {name} --every {}m --failover {}", new.cycle_minutes, mode.name());
@@ -101,8 +103,8 @@ impl World {
 
     pub(super) fn remove_point(&mut self, choice: &mut Choice) -> Option<()> {
         let point = choice.point(self, Side::Source, |_| true)?;
-        let (line, data) =
-            (format!("server points --remove {}", describe(&point)), self.contents(Side::Source, &point));
+        let line = format!("server points --remove {}", describe(&point));
+        let data = self.contents(Side::Source, &point);
         self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id)).ok()?;
         self.give_up(data.as_slice(), None);
         self.exempt_moves(Some(point.server), Exemption::CopiesChanged);
@@ -139,7 +141,8 @@ impl World {
     pub(super) fn protect_repository(&mut self, _: &mut Choice) -> Option<()> {
         let (dataset, state) =
             (self.source.state().dataset(REPOSITORY)?.clone(), self.source.state().repository(REPOSITORY)?);
-        let (repository, never_deletes) = (state.repository.clone(), !state.never_deletes);
+        let repository = state.repository.clone();
+        let never_deletes = !state.never_deletes;
         let command = RemoteCommand::DefineRepository { dataset, repository, is_new: false, never_deletes };
         let line =
             format!("backup dataset set cloud --never-delete {}", if never_deletes { "on" } else { "off" });

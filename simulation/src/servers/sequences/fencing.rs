@@ -162,7 +162,8 @@ impl World {
         let others = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
         (self.source.is(host, |machine| machine.power == Power::On) && !others.is_empty()).then_some(())?;
         others.into_iter().for_each(|other| self.set_power(Side::Source, other, Power::Off));
-        let (with_copies, site) = (choice.chance(500), &mut self.source.site);
+        let with_copies = choice.chance(500);
+        let site = &mut self.source.site;
         let started = site.engines.get_mut(&host)?.run_alone(&mut site.ceph, with_copies, self.now);
         self.note_fault(&format!("host run-alone{} on h{host}", if with_copies { " --all" } else { "" }));
         started.into_iter().for_each(|id| self.exempt_guest((Side::Source, host, id), Exemption::RunAlone));

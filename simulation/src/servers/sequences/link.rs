@@ -55,8 +55,11 @@ fn sent() -> Output {
 
 impl World {
     pub(super) fn pair(&mut self) {
-        let (name, secret_hash, pin) = (SOURCE.to_owned(), [1; 32], [2; 32]);
-        let (host, policy) = (SITE_HOST, SourceChange::default());
+        let name = SOURCE.to_owned();
+        let secret_hash = [1; 32];
+        let pin = [2; 32];
+        let host = SITE_HOST;
+        let policy = SourceChange::default();
         let invitation =
             NewInvitation { name, id: PAIRING, key: secret(), secret_hash, host, customer: None, policy };
         let pairing = Pairing { id: PAIRING, key: secret(), pin, address: "site:7100".to_owned() };
@@ -118,7 +121,9 @@ impl World {
         let open = Vec::from_iter(open.into_iter().map(other_id));
         let done = Vec::from_iter(told.iter().map(|(id, last)| (other_id(*id), *last)));
         for _ in (0..=done.len()).filter(|_| is_up) {
-            let (site, open, done) = (SOURCE.to_owned(), open.clone(), done.clone());
+            let site = SOURCE.to_owned();
+            let open = open.clone();
+            let done = done.clone();
             drop(self.site.report(RemoteReport::Failbacks { site, open, done }));
         }
         let taken = self.site.state().taken_from(SOURCE).map(|server| other_id(server.id)).collect();
@@ -187,10 +192,12 @@ impl World {
         if self.source.follows(host) {
             self.tell_site(Some(manifest.id));
         }
-        let (pool, server) = (&transfer.from_pool, transfer.epoch_token.server);
+        let pool = &transfer.from_pool;
+        let server = transfer.epoch_token.server;
         let data = self.source.store(host, pool, server)?.snapshot(pool, server, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
-        let (copy, site) = (Box::new(FoundRecoveryPoint { server: other_id(copy.server), ..copy }), SOURCE.to_owned());
+        let copy = Box::new(FoundRecoveryPoint { server: other_id(copy.server), ..copy });
+        let site = SOURCE.to_owned();
         self.site
             .report(RemoteReport::Offered { site: site.clone(), copy: copy.clone(), store, keep })
             .map_err(refused)?;
@@ -210,7 +217,8 @@ impl World {
         transfer: &TransferRequest,
         is_last: bool,
     ) -> Result<Option<Output>, Problem> {
-        let (server, point) = (other_id(transfer.epoch_token.server), transfer.point);
+        let server = other_id(transfer.epoch_token.server);
+        let point = transfer.point;
         self.site
             .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), server, point, is_last })
             .map_err(refused)?;

@@ -17,7 +17,8 @@ use super::world::World;
 impl World {
     /// Tells the site the state of one server, or of all.
     pub(super) fn tell_site(&mut self, only: Option<ServerId>) {
-        let (state, accounts) = (self.source.state(), self.source.model.accounts());
+        let state = self.source.state();
+        let accounts = self.source.model.accounts();
         let servers = state.sent_to(SITE).iter().filter(|id| only.is_none_or(|only| only == **id));
         let told = servers.map(|id| state.report_for_sites(accounts, *id)).collect();
         for part in self.site.state().unrecorded_from_source(SOURCE, told) {
@@ -54,8 +55,8 @@ pub(super) struct Question {
 
 pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
     let ties = state.ties_of(host);
-    let (datasets, schedules) =
-        (ties.datasets.iter().map(|dataset| &dataset.name), ties.schedules.iter().map(|schedule_state| &schedule_state.schedule.name));
+    let datasets = ties.datasets.iter().map(|dataset| &dataset.name);
+    let schedules = ties.schedules.iter().map(|schedule_state| &schedule_state.schedule.name);
     Question {
         points: ties.copies.iter().map(|point| point.id).collect(),
         volumes: ties.abandoned.iter().map(|(id, _)| *id).collect(),
@@ -83,7 +84,8 @@ pub(super) fn restrict(id: ServerId) -> ComputeCommand {
 }
 
 pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> ComputeCommand {
-    let (nic, exclusion) = (NicRequest::default(), BackupExclusion::Never);
+    let nic = NicRequest::default();
+    let exclusion = BackupExclusion::Never;
     ComputeCommand::Clone(NewClone {
         original,
         name,

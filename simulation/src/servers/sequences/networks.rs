@@ -51,14 +51,16 @@ impl World {
         for host in self.source.members() {
             self.source.report_from(host, Report::Bridges(vec![(lan.clone(), BridgeState::Missing)]));
         }
-        let (name, bridge) = ("public".to_owned(), "pal-public".to_owned());
+        let name = "public".to_owned();
+        let bridge = "pal-public".to_owned();
         let public =
             ServerNetwork { name, bridge, range: PUBLIC.into(), gateway: [169, 254, 1, 1].into(), ..lan };
         self.add_routed(Side::Source, public, hook(choice))
     }
 
     pub(super) fn set_hook(&mut self, choice: &mut Choice) -> Option<()> {
-        let (state, on_move) = (self.source.state(), hook(choice));
+        let state = self.source.state();
+        let on_move = hook(choice);
         let name = state.networks().find(|network| state.routing_of(network).is_routed)?.name.clone();
         let line = format!("network set {name} --on-move '{}'", on_move.as_deref().unwrap_or_default());
         let change = RoutingCommand::Change { name, spans: None, on_move: Some(on_move) };
@@ -113,7 +115,8 @@ impl World {
         let (server, own) = choice.among(self.source.state().forwards(), |(server, _)| server.profile.name.clone())?;
         let forward = *own.outside.forwards.first()?;
         let line = format!("server forward remove {} {forward}", server.profile.name);
-        let (id, remove) = (server.id, RoutingCommand::RemoveForward(server.id, forward.protocol, forward.ports));
+        let id = server.id;
+        let remove = RoutingCommand::RemoveForward(server.id, forward.protocol, forward.ports);
         self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()?;
         self.note_forwards(id);
         Some(())

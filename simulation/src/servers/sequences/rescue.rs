@@ -47,7 +47,8 @@ impl World {
     }
 
     fn is_wanted(&self, server: &Server) -> bool {
-        let (here, there) = ((Side::Source, server.id), (Side::Site, other_id(server.id)));
+        let here = (Side::Source, server.id);
+        let there = (Side::Site, other_id(server.id));
         let desired_power = if self.source.state().taken_over_by(server.id).is_some() {
             self.desired_power_of(there)
         } else {
@@ -109,7 +110,8 @@ impl World {
     /// Starts a server whose host answers. One that a failed rollback has left without a volume is
     /// rolled back again.
     fn start_at_home(&mut self, server_record: &Server) -> Option<()> {
-        let (server, name) = ((Side::Source, server_record.id), &server_record.profile.name);
+        let server = (Side::Source, server_record.id);
+        let name = &server_record.profile.name;
         if self.volume(server, server_record.place.host).is_none() {
             let is_usable = |point: &&RecoveryPoint| {
                 self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()

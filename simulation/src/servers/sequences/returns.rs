@@ -38,11 +38,13 @@ impl World {
 
     fn join_as(&mut self, former: HostId, choice: &mut Choice) -> Option<HostId> {
         let row = self.source.views.hosts.get(former)?.clone();
-        let (token, role) = (JoinTokenId::new(choice.prng.bytes()), HostRole::VoterCapable);
+        let token = JoinTokenId::new(choice.prng.bytes());
+        let role = HostRole::VoterCapable;
         self.source
             .ask(CommandBody::IssueJoinToken { token, verifier: [1; 32], role, seconds: None })
             .ok()?;
-        let (name, peer) = (row.name, SocketAddr::new(*row.addresses.first()?, PORT));
+        let name = row.name;
+        let peer = SocketAddr::new(*row.addresses.first()?, PORT);
         let join = CommandBody::JoinHost { token, name, addresses: row.addresses, peer, is_witness: false };
         let host = HostId::new(self.source.machines.len() as u64 + 1);
         self.submit(Side::Source, &format!("h{former} is reinstalled, and joins as h{host}"), join).ok()?;
@@ -78,15 +80,14 @@ impl World {
         if let Some(server) = choice.server(self, Side::Source, may_forward).filter(may_forward) {
             let forward =
                 Forward { protocol: Protocol::Udp, ports: PortRange::single(5_080), to_port: 5_060 };
-            let (line, add) = (
-                format!("server forward add {} --at {old}", server.profile.name),
-                RoutingCommand::AddForward(server.id, forward, Some(old)),
-            );
+            let line = format!("server forward add {} --at {old}", server.profile.name);
+            let add = RoutingCommand::AddForward(server.id, forward, Some(old));
             drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
         }
         let [network, own] = choice.prng.bytes::<2>();
         let new = IpAddr::from([172, 16, network, own]);
-        let (addresses, peer) = (vec![new], Some(SocketAddr::new(new, PORT)));
+        let addresses = vec![new];
+        let peer = Some(SocketAddr::new(new, PORT));
         self.note(&format!("h{host} is renumbered to {new}"));
         let report = HostRenumbered { host, addresses, peer, changed: Vec::new() };
         self.source.ask_from(host, CommandBody::ReportAddresses(report)).ok()
@@ -113,7 +114,8 @@ impl World {
             (0..8 + choice.prng.below(40)).for_each(|_| self.pass());
         }
         let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone())?;
-        let (id, then) = (kept.server.id, kept.server.profile.clone());
+        let id = kept.server.id;
+        let then = kept.server.profile.clone();
         let is_taken = self.source.state().named(&then.name).is_some();
         let new = self.free_name(Side::Source, choice).filter(|_| is_taken || choice.chance(200));
         let name = new.clone().unwrap_or_else(|| then.name.clone());
@@ -143,7 +145,8 @@ impl World {
         let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone());
         let server_record =
             kept.map(|kept| kept.server.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
-        let (server, line) = ((Side::Source, server_record.id), format!("server remove {} --purge", server_record.profile.name));
+        let server = (Side::Source, server_record.id);
+        let line = format!("server remove {} --purge", server_record.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Purge(server_record.id)).ok()?;
         // The site has heard of an earlier deletion already.
         if self.is_deleted(server) {

@@ -145,7 +145,9 @@ impl World {
     fn task_has_ended(&mut self, side: Side, task: &Task, outcome: &TaskOutcome) {
         let Some(subject) = &task.subject else { return };
         let why = if let TaskOutcome::Failed(problem) = outcome { problem.detail.as_str() } else { "" };
-        let (now, work, end) = (self.now.as_secs(), task.work.name(), outcome.name());
+        let now = self.now.as_secs();
+        let work = task.work.name();
+        let end = outcome.name();
         let to = task.work.target().map(|to| format!(" to h{}", to.host)).unwrap_or_default();
         let line = format!(
             " {now}s {}{work} of {} on h{}{to} {end} {why}",

@@ -61,7 +61,8 @@ impl World {
 
     /// A server gets so much data that a full copy of it takes minutes.
     pub(super) fn grow(&mut self, choice: &mut Choice) -> Option<()> {
-        let (server, gigabytes) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&[2, 20])?);
+        let server = choice.server(self, Side::Source, |_| true)?;
+        let gigabytes = *choice.prng.pick(&[2, 20])?;
         self.source.site.sizes.insert(server.id, gigabytes * 1_000_000_000);
         self.note(&format!("{} grows to {gigabytes} GB", server.profile.name));
         Some(())

@@ -72,8 +72,10 @@ impl World {
     }
 
     fn create_from(&mut self, new: NewServer, choice: &mut Choice) -> Option<()> {
-        let (host, nic) = (choice.host(self, |host| self.source.follows(host))?, nic(choice));
-        let (name, customer) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
+        let host = choice.host(self, |host| self.source.follows(host))?;
+        let nic = nic(choice);
+        let name = new.name.clone();
+        let customer = *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?;
         let shared = PoolRef { host, pool: SHARED.to_owned() };
         let pool = (self.source.state().is_shared(&shared) && choice.chance(750)).then_some(shared.pool);
         let host = Some(host).filter(|_| !choice.chance(250));
@@ -92,7 +94,8 @@ impl World {
     }
 
     pub(super) fn clone_server(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, server_record), with_trunks) = (choice.any_server(self)?, choice.chance(150));
+        let (side, server_record) = choice.any_server(self)?;
+        let with_trunks = choice.chance(150);
         let name = self.free_name(side, choice)?;
         let line = format!("server clone {} {name}{}", server_record.profile.name, option("with-trunks", with_trunks));
         let server = self.add(side, &name, &line, messages::clone(server_record.id, name.clone(), with_trunks))?;
@@ -149,8 +152,11 @@ impl World {
     }
 
     pub(super) fn import(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((from, manifest, data), side) = (self.archive.clone()?, choice.side(self));
-        let (name, with_trunks, spec) = (self.free_name(side, choice)?, choice.chance(100), manifest.spec());
+        let (from, manifest, data) = self.archive.clone()?;
+        let side = choice.side(self);
+        let name = self.free_name(side, choice)?;
+        let with_trunks = choice.chance(100);
+        let spec = manifest.spec();
         let nic = Some(NicRequest::default());
         let new =
             IncomingServer { spec: spec.clone(), name: Some(name.clone()), customer: None, nic, is_on: true };
@@ -198,7 +204,8 @@ impl World {
     }
 
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, server), nic) = (choice.any_server(self)?, nic(choice));
+        let (side, server) = choice.any_server(self)?;
+        let nic = nic(choice);
         let own = server.profile.addresses().next().map(|address| address.address);
         let new = nic.address.map(|address| address.to_string()).unwrap_or_default();
         let (line, command) = match (own, choice.prng.below(3)) {
@@ -214,7 +221,8 @@ impl World {
     }
 
     pub(super) fn set_trunks(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, server), is_on) = (choice.any_server(self)?, choice.chance(700));
+        let (side, server) = choice.any_server(self)?;
+        let is_on = choice.chance(700);
         // Trunks that are on already are restricted instead.
         let is_open = messages::has_trunks(&server.profile.options) && !server.profile.is_home_only();
         let is_home = is_on && is_open && side == Side::Source;
@@ -274,7 +282,8 @@ impl World {
     }
 
     pub(super) fn when_idle(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, server), host) = (choice.any_server(self)?, choice.host(self, |_| true)?);
+        let (side, server) = choice.any_server(self)?;
+        let host = choice.host(self, |_| true)?;
         let work =
             *choice.prng.pick(&[IdleWork::Move(Some(host)), IdleWork::Restart, IdleWork::Stop(None)])?;
         self.ask(
@@ -291,8 +300,10 @@ impl World {
 
     /// The same work for all servers. Now and then a person stops one of them before its turn.
     pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, action) = (Side::Source, *choice.prng.pick(BatchAction::ALL.split_last()?.1)?);
-        let (one, state) = (choice.server(self, side, |_| true)?, self.state(side));
+        let side = Side::Source;
+        let action = *choice.prng.pick(BatchAction::ALL.split_last()?.1)?;
+        let one = choice.server(self, side, |_| true)?;
+        let state = self.state(side);
         let servers = Vec::from_iter(state.servers().map(|server| server.id));
         // A batch can start none of the others, and their stop says nothing about later.
         let is_free = |id: &ServerId| {
@@ -321,10 +332,8 @@ impl World {
     /// A good or a bad update of all servers. Now and then a host dies while the command runs there.
     pub(super) fn update(&mut self, choice: &mut Choice) -> Option<()> {
         let program = (*choice.prng.pick(&["true", "true", "false", "break"])?).to_owned();
-        let (line, servers) = (
-            format!("server update --all -- {program}"),
-            self.source.state().servers().map(|server| server.id).collect(),
-        );
+        let line = format!("server update --all -- {program}");
+        let servers = self.source.state().servers().map(|server| server.id).collect();
         let words = Sealed { key: Default::default(), bytes: Vec::new() };
         let command = UpdateCommand { program, words, at_once: 2, timeout_seconds: 60 };
         self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update(command, 20, servers)))
@@ -394,8 +403,8 @@ impl World {
         (to, point): (HostId, Option<RecoveryPointId>),
         is_forced: bool,
     ) -> Result<(), String> {
-        let (server, options) =
-            ((Side::Source, server_id), option("point", point.is_some()) + &option("force", is_forced));
+        let server = (Side::Source, server_id);
+        let options = option("point", point.is_some()) + &option("force", is_forced);
         let line = format!("server takeover {} --to h{to}{options}", self.name(server));
         let command = ComputeCommand::Takeover { server: server_id, to, point, is_forced, reason: String::new() };
         self.ask(Side::Source, &line, command)?;
@@ -406,7 +415,8 @@ impl World {
     }
 
     pub(super) fn snapshot(&mut self, choice: &mut Choice) -> Option<()> {
-        let ((side, server), label) = (choice.any_server(self)?, format!("s{}", choice.prng.below(3)));
+        let (side, server) = choice.any_server(self)?;
+        let label = format!("s{}", choice.prng.below(3));
         self.ask(
             side,
             &format!("server snapshot {} {label}", server.profile.name),
@@ -419,8 +429,8 @@ impl World {
         let point =
             choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Labelled(_)))?;
         let SnapshotPurpose::Labelled(label) = point.purpose.clone() else { return None };
-        let (line, data) =
-            (format!("server snapshot --remove {}", describe(&point)), self.contents(Side::Source, &point));
+        let line = format!("server snapshot --remove {}", describe(&point));
+        let data = self.contents(Side::Source, &point);
         self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.server, label)).ok()?;
         self.give_up(data.as_slice(), None);
         Some(())
@@ -455,12 +465,14 @@ impl World {
             (0..choice.prng.below(24)).for_each(|_| self.pass());
         }
         let task = self.source.state().open_tasks().next_back()?;
-        let (line, id) = (format!("tasks cancel ({} at {:?})", task.work.name(), task.step()), task.id);
+        let line = format!("tasks cancel ({} at {:?})", task.work.name(), task.step());
+        let id = task.id;
         self.ask(Side::Source, &line, ComputeCommand::Cancel(id)).ok()
     }
 
     pub(super) fn add_image(&mut self, choice: &mut Choice) -> Option<()> {
-        let (name, host) = ("pbx".to_owned(), choice.host(self, |_| true)?);
+        let name = "pbx".to_owned();
+        let host = choice.host(self, |_| true)?;
         let new = NewImage {
             name: name.clone(),
             source: "/pbx".to_owned(),
@@ -520,7 +532,8 @@ impl World {
     }
 
     pub(super) fn give_server(&mut self, choice: &mut Choice) -> Option<()> {
-        let (server, name) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&CUSTOMERS)?);
+        let server = choice.server(self, Side::Source, |_| true)?;
+        let name = *choice.prng.pick(&CUSTOMERS)?;
         let was_suspended = self.is_suspended((Side::Source, server.id));
         self.ask_about_customer(
             name,

@@ -26,7 +26,8 @@ impl World {
         if choice.chance(500) {
             return self.share_pool(choice);
         }
-        let (orphans, id) = (self.images_of_removed_hosts(), alert.id.clone());
+        let orphans = self.images_of_removed_hosts();
+        let id = alert.id.clone();
         self.source.ask(CommandBody::mail(AlertsRaised { alerts: vec![alert], is_silenced: false })).ok()?;
         let dismissal = CommandBody::mail(AlertDismissed { alert: id, kind: String::new() });
         self.submit(Side::Source, "alerts dismiss; rbd rm", dismissal).ok()?;
@@ -37,7 +38,8 @@ impl World {
     }
 
     pub(super) fn move_to_pool(&mut self, choice: &mut Choice) -> Option<()> {
-        let (state, server) = (self.source.state(), choice.server(self, Side::Source, |_| true)?);
+        let state = self.source.state();
+        let server = choice.server(self, Side::Source, |_| true)?;
         let host = if choice.chance(500) { server.place.host } else { choice.host(self, |_| true)? };
         let pools = state.host(host)?.capabilities.pools.iter().filter(|pool| {
             pool.name != server.place.pool && Some(pool.kind.inner(server.profile.engine)) == state.store_of(&server)

@@ -52,7 +52,9 @@ impl FromStr for Stored {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (mut comments, mut steps, mut actions) = (Vec::new(), Vec::new(), Vec::<Vec<String>>::new());
+        let mut comments = Vec::new();
+        let mut steps = Vec::new();
+        let mut actions = Vec::<Vec<String>>::new();
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
             if let Some(comment) = line.strip_prefix('#') {
                 comments.push(comment.trim());

@@ -189,11 +189,13 @@ impl World {
 
     /// Lets time pass until nothing happens any more, and checks what must hold then.
     pub(super) fn come_to_rest(&mut self) {
-        let (began, end) = (self.now, self.now + LONGEST_WAIT);
+        let began = self.now;
+        let end = self.now + LONGEST_WAIT;
         while self.now < end {
             self.pass();
             // After a cold start, failovers wait for a late host.
-            let (state, clock) = (self.source.state(), self.source.clock().before(AFTERMATH));
+            let state = self.source.state();
+            let clock = self.source.clock().before(AFTERMATH);
             let is_awaited = state.engine_hosts().any(|host| Some(clock) < state.awaited_until(host));
             if self.entry_at.max(began) + QUIET <= self.now
                 && self.fault_at + AFTERMATH <= self.now

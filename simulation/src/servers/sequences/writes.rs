@@ -36,7 +36,8 @@ impl Writes {
     pub(super) fn add(&mut self, last: Write, writer: (Side, ServerId), name: &str) -> Write {
         let own = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
         if let Some(branch) = own.filter(|other_branch| other_branch.newest == last && other_branch.writer == writer) {
-            (branch.newest, branch.is_released) = (last + 1, false);
+            branch.newest = last + 1;
+            branch.is_released = false;
             return branch.newest;
         }
         let newest = (self.branches.len() as u64 + 1) << HALF;

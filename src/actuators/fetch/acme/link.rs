@@ -61,7 +61,8 @@ impl Link {
     }
 
     async fn exchange(&self, request: Request<BodyWrapper<Bytes>>) -> anyhow::Result<BytesResponse> {
-        let (is_directory, (head, body)) = (request.method() == Method::GET, request.into_parts());
+        let is_directory = request.method() == Method::GET;
+        let (head, body) = request.into_parts();
         let (parts, mut body) =
             self.fetch(Request::from_parts(head, Full::new(body.collect().await?.to_bytes()))).await?;
         let mut json: Value = serde_json::from_slice(&body).unwrap_or_default();
@@ -93,7 +94,8 @@ impl HttpClient for Link {
         &self,
         request: Request<BodyWrapper<Bytes>>,
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
-        let (link, url) = (self.clone(), shown(&request.uri().to_string()));
+        let link = self.clone();
+        let url = shown(&request.uri().to_string());
         Box::pin(async move {
             let answer = timeout(ANSWER_TIME, link.exchange(request)).await;
             answer

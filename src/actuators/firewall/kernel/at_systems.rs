@@ -43,7 +43,8 @@ impl Kernel {
                 || !exposed.contains(&address(edit.set.family, edit.range.first))
         });
         for source in exposed {
-            let (set, lowest) = (SetId::new(List::AroundPhones, Family::of(source)), Single::new(source, 0));
+            let set = SetId::new(List::AroundPhones, Family::of(source));
+            let lowest = Single::new(source, 0);
             let held = self.mirror.between(set, lowest, Single { to: u128::MAX, ..lowest });
             rest.extend(held.map(|single| Edit { set, range: single.into(), want: Want::Gone }));
         }
@@ -113,7 +114,8 @@ fn exception(phone: SocketAddr, system: IpAddr) -> Option<(SetId, Single)> {
 
 /// `None` if no packet can have both addresses.
 fn element(list: List, source: SocketAddr, system: IpAddr) -> Option<(SetId, Single)> {
-    let (address, family) = (source.ip().to_canonical(), Family::of(system));
+    let address = source.ip().to_canonical();
+    let family = Family::of(system);
     let single = Single::new(address, source.port()).to(system);
     (family == Family::of(address)).then_some((SetId::new(list, family), single))
 }

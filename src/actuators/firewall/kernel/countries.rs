@@ -73,7 +73,8 @@ impl Kernel {
             held.extend(ranges.into_iter().map(|range| (set, range)));
         }
         // Who changes rules meanwhile is found out at the next convergence.
-        (self.countries.held, self.countries.known_at) = (held, Some(before));
+        self.countries.held = held;
+        self.countries.known_at = Some(before);
         self.countries.plan();
         Ok(())
     }

@@ -43,12 +43,15 @@ struct Installed {
 
 impl WantedCustomerRules {
     pub(super) fn set_rules(&mut self, rules: &[CustomerRules]) {
-        let (mut v4, mut v6) = (Ranges::default(), Ranges::default());
+        let mut v4 = Ranges::default();
+        let mut v6 = Ranges::default();
         for range in rules.iter().flat_map(CustomerRules::passing) {
             let ranges = if range.first.is_ipv4() { &mut v4 } else { &mut v6 };
             ranges.insert_range(Range::spanning(range.first, range.last));
         }
-        (self.rules, self.passing, self.is_known) = (rules.to_vec(), Passing { v4, v6 }, true);
+        self.rules = rules.to_vec();
+        self.passing = Passing { v4, v6 };
+        self.is_known = true;
     }
 
     fn left(&self, country: Option<Country>) -> Option<usize> {
@@ -174,7 +177,8 @@ impl Kernel {
 
     /// One transaction that adds and rewrites, and empties the chains that are not wanted.
     fn changes_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
-        let (mut script, at) = (Script::new(), self.table_text());
+        let mut script = Script::new();
+        let at = self.table_text();
         let WantedCustomerRules { countries, loaded, .. } = &self.customers;
         for set in countries.keys().filter(|country| !loaded.contains_key(country)).copied().flat_map(sets_of)
         {
@@ -206,7 +210,8 @@ impl Kernel {
     }
 
     fn removals_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
-        let (mut script, at) = (Script::new(), self.table_text());
+        let mut script = Script::new();
+        let at = self.table_text();
         for name in installed.chains.keys().filter(|name| !chains.contains_key(*name)) {
             script.line(format_args!("delete chain {at} {name}"));
         }

@@ -65,7 +65,8 @@ impl Kernel {
         }
         self.close_ports_of_fast_path();
         self.fast_path_follows_networks();
-        let (mirror, traffic) = (&self.mirror, self.layout.traffic());
+        let mirror = &self.mirror;
+        let traffic = self.layout.traffic();
         let holds = SetId::ALL.into_iter().filter_map(|set| Some((set, reason(set.list)?))).flat_map(
             |(set, reason)| {
                 let scope = scope(traffic, reason);

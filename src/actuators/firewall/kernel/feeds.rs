@@ -82,7 +82,8 @@ impl Kernel {
                 // The kernel does not count a transaction that changes nothing, but this process
                 // counts its own: so there is always a change.
                 let steps = Family::ALL.into_iter().flat_map(|family| {
-                    let (set, range) = (SetId::new(List::Feeds, family), Range::between(0, 0));
+                    let set = SetId::new(List::Feeds, family);
+                    let range = Range::between(0, 0);
                     [Step::Touch, Step::Flush].map(|step| ElementStep { set, range, step })
                 });
                 if self.netlink.transact(table_ref, &steps.collect::<Vec<_>>()).map_err(loading)?
@@ -158,7 +159,8 @@ fn compare<N: Copy + Ord + Into<u128>>(
 ) -> Difference {
     let mut difference = Difference::default();
     while difference.gone.len() + difference.new.len() < most {
-        let (old, new) = (from.get(compared.from), to.get(compared.to));
+        let old = from.get(compared.from);
+        let new = to.get(compared.to);
         match (old, new) {
             (None, None) => break,
             (Some(old), Some(new)) if old == new => {
@@ -188,8 +190,11 @@ mod tests {
 
     #[test]
     fn lists_are_compared_in_pieces() {
-        let (from, to) = (&[1_u32, 2, 4, 9][..], &[2, 3, 4, 5, 6][..]);
-        let (mut compared, mut gone, mut new) = (Compared::default(), Vec::new(), Vec::new());
+        let from = &[1_u32, 2, 4, 9][..];
+        let to = &[2, 3, 4, 5, 6][..];
+        let mut compared = Compared::default();
+        let mut gone = Vec::new();
+        let mut new = Vec::new();
         for most in [1, 2, 1, 9] {
             let difference = compare(from, to, &mut compared, most);
             assert!(difference.gone.len() + difference.new.len() <= most);

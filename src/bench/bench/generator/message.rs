@@ -153,7 +153,8 @@ impl<'a> MessageFields<'a> {
     }
 
     fn write_start(&self, out: &mut Vec<u8>) -> io::Result<()> {
-        let (is_attack, method) = (self.due.step.is_attack(), self.method);
+        let is_attack = self.due.step.is_attack();
+        let method = self.method;
         if !self.due.step.is_request() {
             let (status, reason) = self.status();
             write!(out, "SIP/2.0 {status} {reason}\r\n")

@@ -212,7 +212,8 @@ impl Generator {
         for number in 0..generator.wrong_passwords() {
             let id = settings.phones.saturating_sub(1 + number);
             let at = generator.random.below(generator.packets_in(30_000_000));
-            let (step, variant) = (Step::RegisterAgain, Variant::WrongPassword);
+            let step = Step::RegisterAgain;
+            let variant = Variant::WrongPassword;
             generator
                 .push(at, Due { step, variant, client: generator.phone_address(id), id, cseq: 2, after: 0 });
         }

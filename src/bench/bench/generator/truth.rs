@@ -94,7 +94,9 @@ impl Generator {
         writeln!(out, "{columns}")?;
         for (address, source) in self.truth() {
             let Source { kind, agent, bad, first, crossing, .. } = source;
-            let (address, kind, at) = (Ipv4Addr::from_bits(*address), kind.name(), self.time(*first));
+            let address = Ipv4Addr::from_bits(*address);
+            let kind = kind.name();
+            let at = self.time(*first);
             write!(out, "{address}\t{kind}\t{agent}\t{bad}\t{first}\t{at}\t")?;
             match crossing {
                 Some((asked, answered)) => {

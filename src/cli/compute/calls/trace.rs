@@ -92,8 +92,10 @@ pub struct TraceOptions {
 pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOptions) -> Result<(), Failure> {
     let query =
         query_string(&[system, ("call", options.call.as_deref()), ("account", options.account.as_deref())]);
-    let (is_text, mut last) = (options.format == Format::Text, None::<CallTrace>);
-    let (mut ladder, mut after) = (Ladder::default(), 0);
+    let is_text = options.format == Format::Text;
+    let mut last = None::<CallTrace>;
+    let mut ladder = Ladder::default();
+    let mut after = 0;
     let call = loop {
         let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after}"))?;
         let new = Vec::from_iter(
@@ -132,7 +134,8 @@ pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOption
 }
 
 fn save(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
-    let (client, mut bytes) = (host.client()?, Vec::new());
+    let client = host.client()?;
+    let mut bytes = Vec::new();
     checked(block_on(client.fetch_file(&format!("/calls/capture?{query}"), &mut bytes))?)?;
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path);
     Ok(file
@@ -163,13 +166,14 @@ impl Ladder {
         };
         let first_of =
             |is_right| [message].into_iter().chain(&trace.messages).find(|traced_message| side(traced_message) == is_right);
-        let (is_right, day) = (side(message), message.at.0.get(..10).unwrap_or_default());
+        let is_right = side(message);
+        let day = message.at.0.get(..10).unwrap_or_default();
         if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {
             self.peers =
                 [false, true].map(|is_right| first_of(is_right).map(peer).cloned().unwrap_or_default());
             day.clone_into(&mut self.day);
-            let ([left, right], system) =
-                (&self.peers, if message.inbound { &message.destination } else { &message.source });
+            let [left, right] = &self.peers;
+            let system = if message.inbound { &message.destination } else { &message.source };
             println!("{}", plain(format!("{day:<14}{left:<RUNG$} {system:<RUNG$} {right}").trim_end()));
         }
         let label = format!(" {:.1$} ", plain(&message.label), RUNG - 5);

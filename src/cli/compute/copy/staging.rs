@@ -82,8 +82,8 @@ impl Staging {
     /// Marks the links, and gives the files their holes again.
     fn finish_entries(&self) -> io::Result<()> {
         let time = Timespec { tv_sec: COPIED_LINK_TIME, tv_nsec: 0 };
-        let (times, mut folders) =
-            (Timestamps { last_access: time, last_modification: time }, vec![self.folder.clone()]);
+        let times = Timestamps { last_access: time, last_modification: time };
+        let mut folders = vec![self.folder.clone()];
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(folder)? {
                 let entry = entry?;
@@ -138,8 +138,10 @@ impl Staging {
 /// After a failure the file has the same contents, and only takes more room.
 fn punch_holes(path: &Path) -> io::Result<()> {
     let mut file = fs::File::options().read(true).write(true).open(path)?;
-    let (found, step) = (file.metadata()?, HOLE_BYTES as u64);
-    let (mut block, zeros) = (vec![0; HOLE_BYTES], vec![0; HOLE_BYTES]);
+    let found = file.metadata()?;
+    let step = HOLE_BYTES as u64;
+    let mut block = vec![0; HOLE_BYTES];
+    let zeros = vec![0; HOLE_BYTES];
     for number in 0..found.len() / step {
         file.read_exact(&mut block)?;
         if block == zeros {
@@ -185,7 +187,8 @@ mod tests {
             let staging = Staging::beside(&here, Path::new("/etc/conf")).unwrap();
             staging.unpack(archive(entries).as_slice()).and_then(|()| staging.commit())
         };
-        let (top, other) = ((EntryType::Directory, "named-by-guest", ""), here.join("other"));
+        let top = (EntryType::Directory, "named-by-guest", "");
+        let other = here.join("other");
         let link = (EntryType::Symlink, "named-by-guest/out", other.to_str().unwrap());
         let through_link = (EntryType::Regular, "named-by-guest/out/x", "1");
         assert!(copy(&[top, link, through_link]).is_err());

@@ -151,7 +151,9 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
         Some(name) => vec![name.to_owned()],
         None => get_items::<Site>(host, "/sites")?.into_iter().map(|site| site.name).collect(),
     };
-    let (mut points, mut uses, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+    let mut points = Vec::new();
+    let mut uses = Vec::new();
+    let mut failures = Vec::new();
     for name in names {
         match fetch_points(host, &name) {
             Ok((receiveds, used)) => {

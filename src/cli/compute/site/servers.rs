@@ -103,7 +103,8 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     let PostSiteServers { servers, all, .. } = chosen.form();
     let form = PostSiteTakeover { servers, all, source_is_off: true, point: point.map(str::to_owned) };
     let started = chosen.start("takeover", &form)?;
-    let (name, mut runs_any) = (plain(&chosen.site.name), false);
+    let name = plain(&chosen.site.name);
+    let mut runs_any = false;
     if 0 < started.allowed {
         let entries = counted(started.allowed as u64, "entry", "entries");
         println!("the allowlist has got {entries} of {name} for 30 days");

@@ -67,7 +67,9 @@ fn is_included(name: &str, pattern: Option<&str>) -> bool {
 
 /// The files that change, with their new text. Refuses a line whose meaning on a bridge is unclear.
 fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Files> {
-    let (port, mut changed, mut sections) = (ifname.as_str(), Vec::new(), Vec::new());
+    let port = ifname.as_str();
+    let mut changed = Vec::new();
+    let mut sections = Vec::new();
     for (path, text) in files {
         let mut new = String::new();
         for line in text.split_inclusive('\n') {

@@ -46,7 +46,8 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
 
 fn files(Link { ifname: name, mac, mtu, .. }: &Link, old: &Path, text: &str) -> Vec<(PathBuf, String)> {
     let text = config::text_file::decode(text.as_bytes()).text;
-    let (mut section, mut settings) = ("", String::new());
+    let mut section = "";
+    let mut settings = String::new();
     for line in text.lines() {
         section = Some(line.trim()).filter(|line| line.starts_with('[')).unwrap_or(section);
         if section != "[Match]" {

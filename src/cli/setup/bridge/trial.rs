@@ -38,7 +38,8 @@ pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Resul
 pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(FOLDER).with_context(|| format!("make {FOLDER}"))?;
     let own = |name: &str, text: &str| machine::write(&Path::new(FOLDER).join(name), text);
-    let (mut install, mut put_back) = (String::new(), String::new());
+    let mut install = String::new();
+    let mut put_back = String::new();
     for (number, (path, text)) in change.files.iter().enumerate() {
         let file = format!("'{}'", path.display().to_string().replace('\'', r"'\''"));
         own(&format!("{number}.new"), text)?;

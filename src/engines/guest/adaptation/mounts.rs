@@ -48,7 +48,8 @@ fn is_possible(kind: &str, options: &str) -> bool {
 
 /// The new text of an fstab, and its changes.
 fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<String>) {
-    let (mut text, mut changes) = (String::new(), Vec::new());
+    let mut text = String::new();
+    let mut changes = Vec::new();
     for line in table.lines() {
         let words = words_of(line);
         let [source, folder, kind, options] =

@@ -61,7 +61,8 @@ fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<St
 
 /// `primary` is the former name that the primary card keeps.
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> io::Result<FoundSettings> {
-    let (files, mut found) = (adaptation.files, FoundSettings::default());
+    let files = adaptation.files;
+    let mut found = FoundSettings::default();
     for path in ifupdown_files(files) {
         let before = files.read_text(&path);
         found.read(&before);
@@ -161,7 +162,9 @@ fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
 
 /// The new text of a file of ifupdown, and its changes.
 fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String>) {
-    let (mut text, mut changes, mut treatment) = (String::new(), Vec::new(), Treatment::Kept);
+    let mut text = String::new();
+    let mut changes = Vec::new();
+    let mut treatment = Treatment::Kept;
     for line in before.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
         let kept = format!("{line}\n");
         text.push_str(&match *words_of(line) {
@@ -260,7 +263,8 @@ mod tests {
         ] {
             let mut found = FoundSettings::default();
             found.read(text);
-            let (address, name_servers) = ("10.0.0.5".parse().ok(), vec![[10, 0, 0, 53].into()]);
+            let address = "10.0.0.5".parse().ok();
+            let name_servers = vec![[10, 0, 0, 53].into()];
             assert_eq!(found, FoundSettings { address, name_servers, domains: vec!["a.net".to_owned()] }, "{text}");
         }
     }

@@ -41,7 +41,8 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
         }
     }
     for (unit, lines) in overrides {
-        let (path, lines) = (format!("etc/systemd/system/{unit}.d/{OVERRIDE_NAME}"), Vec::from_iter(lines));
+        let path = format!("etc/systemd/system/{unit}.d/{OVERRIDE_NAME}");
+        let lines = Vec::from_iter(lines);
         files.write(&path, &Entry::text(format!("{HEADING}{}\n", lines.join("\n"))), 0o644)?;
         adaptation.note(&path, &format!("sets real-time lines aside with {}", lines.join(" ")));
     }

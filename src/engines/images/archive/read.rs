@@ -71,8 +71,8 @@ impl<'a> Incoming<'a> {
         let is_container = self.manifest.engine == EngineKind::Lxc;
         let root = if is_container { Root::create(&draft.join(ROOTFS)) } else { Root::open(draft) }?;
         let mut space_guard = SpaceGuard::around(&root)?.within(disk_bytes);
-        let (mut unpacker, mut has_root_files) =
-            (Unpacker::new(Role::Server, &root, &mut space_guard, context), false);
+        let mut unpacker = Unpacker::new(Role::Server, &root, &mut space_guard, context);
+        let mut has_root_files = false;
         while let Some(entry) = self.archive.next_entry().map_err(unreadable)? {
             context.check()?;
             let name = entry.path.clone();
@@ -151,7 +151,8 @@ impl<'a> Incoming<'a> {
 
 /// Reads an unpacked archive as an import does, and returns the paths that it would write.
 pub(crate) fn paths_in(plain: &[u8]) -> Result<Vec<PathBuf>, Problem> {
-    let (mut archive, mut paths) = (Reader::new(plain, EndProof::Marked), Vec::new());
+    let mut archive = Reader::new(plain, EndProof::Marked);
+    let mut paths = Vec::new();
     read_manifest(&mut archive)?;
     while let Some(entry) = archive.next_entry().map_err(unreadable)? {
         paths.push(safe_relative_path(&inside_root(&entry.path).unwrap_or(entry.path)).map_err(unreadable)?);

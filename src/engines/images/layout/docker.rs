@@ -35,9 +35,11 @@ impl Layout<'_> {
         let digits = config.trim_end_matches(".json").rsplit(['/', ':']).next().unwrap_or_default();
         let image: Image = self.read_verified(&path_inside(config)?, &format!("sha256:{digits}"))?;
         let paths = listed.iter().find(|one| one.config == config).and_then(|one| one.layers.as_deref());
-        let (paths, digests) = (paths.unwrap_or_default(), image.layer_digests());
+        let paths = paths.unwrap_or_default();
+        let digests = image.layer_digests();
         if paths.len() != digests.len() {
-            let (listed, needed) = (paths.len(), digests.len());
+            let listed = paths.len();
+            let needed = digests.len();
             return Err(invalid(format!(
                 "{MANIFEST} lists {listed} layers, but the image has {needed}; save it again"
             )));

@@ -44,7 +44,8 @@ impl<R: Read> Reader<R> {
 
     /// The next entry; `None`: the archive is whole, and its source was read to the end.
     pub(in crate::images) fn next_entry(&mut self) -> io::Result<Option<Entry>> {
-        let (mut extensions, mut header_bytes) = (Extensions::default(), 0_u64);
+        let mut extensions = Extensions::default();
+        let mut header_bytes = 0_u64;
         while let Some(header) = self.next_header()? {
             let kind = header.entry_type().as_byte();
             if !b"xgLKV".contains(&kind) {
@@ -69,7 +70,8 @@ impl<R: Read> Reader<R> {
     }
 
     fn begin_data(&mut self, bytes: u64) {
-        (self.unread, self.padding) = (bytes, padding_after(bytes));
+        self.unread = bytes;
+        self.padding = padding_after(bytes);
     }
 
     fn next_header(&mut self) -> io::Result<Option<Header>> {
@@ -188,9 +190,11 @@ impl<R: Read> Reader<R> {
             }
             Ok(())
         }
-        let (header, mut map) = (header.as_gnu().ok_or_else(damaged_map)?, Vec::new());
+        let header = header.as_gnu().ok_or_else(damaged_map)?;
+        let mut map = Vec::new();
         add(&mut map, &header.sparse)?;
-        let (mut has_more, mut block) = (header.is_extended(), GnuExtSparseHeader::new());
+        let mut has_more = header.is_extended();
+        let mut block = GnuExtSparseHeader::new();
         for _ in 0..MAX_EXTENTS / block.sparse().len() {
             if !has_more {
                 return Ok(map);
@@ -217,7 +221,8 @@ impl<R: Read> Reader<R> {
     }
 
     fn read_number_line(&mut self) -> io::Result<u64> {
-        let (mut digits, mut byte) = (Vec::new(), [0]);
+        let mut digits = Vec::new();
+        let mut byte = [0];
         while digits.len() <= MAX_DIGITS && self.read(&mut byte)? == 1 {
             if byte == *b"\n" {
                 return parse_number(&digits);

@@ -36,7 +36,8 @@ fn header(kind: EntryType, size: usize) -> Header {
 
 /// Reads all entries, checks that each file's extents fit its size and its data, and counts them.
 fn count_entries(archive: &[u8]) -> io::Result<usize> {
-    let (mut reader, mut count) = (Reader::new(archive, EndProof::Marked), 0);
+    let mut reader = Reader::new(archive, EndProof::Marked);
+    let mut count = 0;
     while let Some(entry) = reader.next_entry()? {
         let length = reader.read_to_end(&mut Vec::new())? as u64;
         if let Kind::File { size, extents } = entry.kind {

@@ -51,9 +51,11 @@ impl<W: Write> Writer<W> {
             Kind::Whiteout => (EntryType::Char, 0, &[]),
             Kind::Device => return Ok(&[]),
         };
-        let (mut header, mut records, mut map) = (new_header(entry), records_of(entry), Vec::new());
-        let (path, data_bytes) =
-            (entry.path.as_os_str().as_bytes(), extents.iter().map(|extent| extent.length).sum::<u64>());
+        let mut header = new_header(entry);
+        let mut records = records_of(entry);
+        let mut map = Vec::new();
+        let path = entry.path.as_os_str().as_bytes();
+        let data_bytes = extents.iter().map(|extent| extent.length).sum::<u64>();
         if data_bytes != size {
             for (key, value) in [("major", "1"), ("minor", "0"), ("realsize", &size.to_string())] {
                 add_record(&mut records, &format!("GNU.sparse.{key}"), value.as_bytes());
@@ -121,7 +123,8 @@ fn fill_field(field: &mut [u8], name: &[u8]) -> bool {
 
 /// The PAX records for an entry's exact time, its extended attributes and its ACLs.
 fn records_of(entry: &Entry) -> Vec<u8> {
-    let (mut records, nanos) = (Vec::new(), entry.modified.subsec_nanos());
+    let mut records = Vec::new();
+    let nanos = entry.modified.subsec_nanos();
     if nanos != 0 {
         add_record(&mut records, "mtime", format!("{}.{nanos:09}", entry.modified.as_secs()).as_bytes());
     }

@@ -50,11 +50,13 @@ impl Answers {
         let Some(TransportSlice::Tcp(tcp)) = &packet.transport else { return None };
         let (client, server, header, builder): (IpAddr, IpAddr, _, _) = match packet.net? {
             NetSlice::Ipv4(slice) => {
-                let (from, to) = (slice.header().source(), slice.header().destination());
+                let from = slice.header().source();
+                let to = slice.header().destination();
                 (from.into(), to.into(), slice.header().slice().as_ptr(), PacketBuilder::ipv4(to, from, HOPS))
             }
             NetSlice::Ipv6(slice) => {
-                let (from, to) = (slice.header().source(), slice.header().destination());
+                let from = slice.header().source();
+                let to = slice.header().destination();
                 (from.into(), to.into(), slice.header().slice().as_ptr(), PacketBuilder::ipv6(to, from, HOPS))
             }
             NetSlice::Arp(_) => return None,
@@ -133,8 +135,8 @@ mod tests {
     /// A SYN, or else a request that acknowledges `taken`.
     fn frame(to: [u8; 4], taken: Option<u32>, request: &str) -> Vec<u8> {
         let link = PacketBuilder::ethernet2([2; 6], [4; 6]).single_vlan(VlanId::try_new(7).unwrap());
-        let (segment, mut bytes) =
-            (link.ipv4([203, 0, 113, 80], to, 50).tcp(40_000, 80, 1_000, 500), Vec::new());
+        let segment = link.ipv4([203, 0, 113, 80], to, 50).tcp(40_000, 80, 1_000, 500);
+        let mut bytes = Vec::new();
         match taken {
             Some(number) => segment.ack(number).write(&mut bytes, request.as_bytes()).unwrap(),
             None => segment.syn().write(&mut bytes, &[]).unwrap(),
@@ -168,7 +170,8 @@ mod tests {
 
     #[test]
     fn only_a_repeated_syn_is_accepted_and_any_other_request_is_then_reset() {
-        let (mut answers, syn) = (answers(), frame(SERVER, None, ""));
+        let mut answers = answers();
+        let syn = frame(SERVER, None, "");
         assert_eq!([0, 50].map(|ms| answers.reply(&syn, true, Duration::from_millis(ms))), [None, None]);
         let (accepted, _) = read(&answers.reply(&syn, true, LATER).unwrap());
         assert!(accepted.syn && accepted.acknowledgment_number == 1_001);

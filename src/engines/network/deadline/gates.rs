@@ -45,7 +45,8 @@ impl Classifier {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => *address,
         };
-        let ([a, b], [c, d]) = (words(server.get()), words(mapped.octets()));
+        let [a, b] = words(server.get());
+        let [c, d] = words(mapped.octets());
         let _has_one_already = self.seen.insert([a, b], [0; 4], BPF_NOEXIST);
         let entry = [a, b, epoch.get(), self.kernel_time(*confirmed_at), network_number(network), c, d];
         self.fences.insert(port, entry, flags).map_err(io::Error::other)
@@ -95,7 +96,8 @@ impl Classifier {
 
     /// Lets the frames from this MAC address renew leases, and claims with this key end them.
     pub(crate) fn set_gateway(&mut self, network: u64, key: FenceKey, Mac(mac): Mac) -> io::Result<()> {
-        let ([low, high], [a, b, c, d, e, f]) = (words(key.0), mac);
+        let [low, high] = words(key.0);
+        let [a, b, c, d, e, f] = mac;
         let entry = [low, high, u64::from_le_bytes([a, b, c, d, e, f, 0, 0])];
         self.gateways.insert(network, entry, 0).map_err(io::Error::other)
     }

@@ -51,7 +51,8 @@ pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
 /// The lines for `tc` that give a device its two queues. Each may borrow what the other leaves.
 fn queues(device: &str, mbps: u32) -> Vec<String> {
     let (per_mbps, least) = QUEUE_BYTES_PER_MBPS_AND_MIN;
-    let (burst, length) = ((mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES), (mbps * per_mbps).max(least));
+    let burst = (mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES);
+    let length = (mbps * per_mbps).max(least);
     let bucket = format!("ceil {mbps}mbit burst {burst} cburst {burst} quantum {MIN_BURST_BYTES}");
     let mut lines = vec![
         format!("qdisc add dev {device} root handle 1: htb default 3"),

@@ -235,7 +235,8 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
     let private = IpNet::aggregate(&isolation.private_networks);
     let hosts = |is_ipv4| list(isolation.hosts.iter().filter(|host| host.is_ipv4() == is_ipv4));
     let networks = |family: Family| list(private.iter().filter(|network| family.has(**network)));
-    let (peers, console) = (&isolation.peer_ports, &isolation.console_ports);
+    let peers = &isolation.peer_ports;
+    let console = &isolation.console_ports;
     let filled = shared_sets(&[
         hosts(true),
         hosts(false),
@@ -245,7 +246,8 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
         list(console),
         list(peers.iter().chain(console)),
     ]);
-    let (empty, stamp) = (shared_sets(&Default::default()), digest(&filled));
+    let empty = shared_sets(&Default::default());
+    let stamp = digest(&filled);
     let lines = [
         format!("table netdev {table} {{\n{empty}\n}}"),
         SHARED_SETS.map(|(name, _)| format!("flush set netdev {table} {name}")).join("\n"),

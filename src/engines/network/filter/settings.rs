@@ -101,7 +101,8 @@ impl Settings {
         };
         for nic in &mut new.nics {
             let Some(old) = self.nics.iter().find(|old| old.number == nic.number) else { continue };
-            (nic.mac, nic.former_macs) = (old.mac, old.former_macs.clone());
+            nic.mac = old.mac;
+            nic.former_macs = old.former_macs.clone();
             if old.bridge != nic.bridge {
                 nic.change_mac(nic.next_mac);
             }

@@ -37,7 +37,8 @@ impl Sender {
     }
 
     fn quotes(self, protocol: Protocol, (address, ports): (IpAddr, PortRange)) -> String {
-        let ((at_address, at_port), number) = (self.fields(), if protocol == Protocol::Tcp { 6 } else { 17 });
+        let (at_address, at_port) = self.fields();
+        let number = if protocol == Protocol::Tcp { 6 } else { 17 };
         format!("{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}", bits(address))
     }
 

@@ -33,7 +33,8 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
     }
     let outdated = query(Some(NETFILTER), (IPCTNL_MSG_CT_GET, NLM_F_DUMP), &IPV4, |body| {
         let tuple = |kind| attribute(body.get(IPV4.len()..)?, kind);
-        let (sent, answer) = (tuple(CTA_TUPLE_ORIG)?, tuple(CTA_TUPLE_REPLY)?);
+        let sent = tuple(CTA_TUPLE_ORIG)?;
+        let answer = tuple(CTA_TUPLE_REPLY)?;
         let ends = [end_of(sent, SOURCE)?, end_of(answer, DESTINATION)?, end_of(sent, DESTINATION)?];
         is_outdated(routing, ends)
             .then(|| [IPV4.into(), new_attribute(CTA_TUPLE_ORIG | NLA_F_NESTED, sent)].concat())
@@ -73,7 +74,8 @@ fn end_of(tuple: &[u8], (address, port): (u16, u16)) -> Option<SocketAddr> {
 fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool {
     let stays_inside = || routing.networks.iter().any(|network| network.range.contains(&to.ip()));
     routing.forwarded.iter().any(|server| {
-        let (outside, is_held) = (&server.outside, server.holder == routing.host);
+        let outside = &server.outside;
+        let is_held = server.holder == routing.host;
         let takes_port = source != shown
             && shown.ip() == outside.address
             && outside.forwards.iter().any(|forward| forward.ports.has(shown.port()));

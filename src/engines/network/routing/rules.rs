@@ -149,7 +149,8 @@ fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) ->
 
 /// The chains that rewrite what comes for the held addresses, and the rule that leads to them.
 fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, String) {
-    let (mut text, mut addresses) = (String::new(), BTreeMap::<_, Vec<_>>::new());
+    let mut text = String::new();
+    let mut addresses = BTreeMap::<_, Vec<_>>::new();
     for ForwardedServer { address, outside, is_at_host, .. } in routing.held() {
         for forward in &outside.forwards {
             let protocol = forward.protocol.name();
@@ -262,7 +263,8 @@ fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
     );
     for ForwardedServer { address, outside, .. } in routing.held() {
         for forward in outside.forwards.iter().filter(|other_forward| other_forward.protocol == Protocol::Udp) {
-            let (at, to) = (outside.address, forward.to_ports());
+            let at = outside.address;
+            let to = forward.to_ports();
             text += &format!(
                 "$IS_TOO_LONG ip daddr {at} udp dport {} dnat ip to {address}:{to}\n",
                 forward.ports

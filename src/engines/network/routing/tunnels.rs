@@ -92,7 +92,8 @@ impl Underlay {
         if !found.is_some_and(|link| link.is_up && link.alias.starts_with(&format!("{local}/"))) {
             let _there_may_be_none = ip(&format!("link delete dev {name} type vxlan"));
             let from = self.local.map(|address| format!(" local {address}")).unwrap_or_default();
-            let (vni, port) = (VNI_PREFIX << 16 | u32::from(number), NetworkRouting::PORT);
+            let vni = VNI_PREFIX << 16 | u32::from(number);
+            let port = NetworkRouting::PORT;
             ip(&format!(
                 "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port} tos inherit{from}"
             ))?;
@@ -107,10 +108,8 @@ impl Underlay {
         )?;
         let peer_in =
             |line: &str| line.strip_prefix(FLOODED)?.split_whitespace().nth(1)?.parse::<IpAddr>().ok();
-        let (known, wanted) = (
-            BTreeSet::from_iter(listed.lines().filter_map(peer_in)),
-            BTreeSet::from_iter(self.peers.values().copied()),
-        );
+        let known = BTreeSet::from_iter(listed.lines().filter_map(peer_in));
+        let wanted = BTreeSet::from_iter(self.peers.values().copied());
         let change = |peer| {
             format!(
                 "fdb {} {FLOODED} dev {name} dst {peer}",
@@ -133,7 +132,8 @@ fn bridges_of<'a>(routing: &Routing, links: &'a [Link]) -> BTreeMap<u16, &'a Lin
 
 /// Gives the bridges their MTU, and the gateway's MAC address. The kernel announces that to guests.
 pub(super) fn shape_bridges(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
-    let (mac, mut lines) = (NetworkRouting::GATEWAY_MAC, Vec::new());
+    let mac = NetworkRouting::GATEWAY_MAC;
+    let mut lines = Vec::new();
     for bridge @ Link { name, .. } in bridges_of(routing, links).into_values() {
         // The servers of a routed network reach the outside without a tunnel.
         let is_routed = routing.networks.iter().all(|network| network.is_routed || network.bridge != *name);
@@ -150,7 +150,8 @@ pub(super) fn shape_bridges(routing: &Routing, underlay: &Underlay, links: &[Lin
 
 /// Makes the tunnels that are needed, and removes the others.
 pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
-    let (mut kept, mut outcome) = (BTreeSet::new(), Ok(()));
+    let mut kept = BTreeSet::new();
+    let mut outcome = Ok(());
     if !underlay.peers.is_empty() {
         kept.insert(BETWEEN_HOSTS.to_owned());
         outcome = join_hosts(underlay, links);
@@ -172,8 +173,10 @@ pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> 
 
 fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
     let host = underlay.host;
-    let (Mac([a, b, c, d, ..]), [e, f]) = (NetworkRouting::GATEWAY_MAC, tunnel_number(host).to_be_bytes());
-    let (mac, mtu) = (Mac([a, b, c, d, e, f]), underlay.mtu);
+    let Mac([a, b, c, d, ..]) = NetworkRouting::GATEWAY_MAC;
+    let [e, f] = tunnel_number(host).to_be_bytes();
+    let mac = Mac([a, b, c, d, e, f]);
+    let mtu = underlay.mtu;
     let mut set_up = vec![
         format!("link set dev {BETWEEN_HOSTS} address {mac} mtu {mtu} group {GROUP}"),
         format!("address add {}/20 dev {BETWEEN_HOSTS} scope link", tunnel_address(host)),

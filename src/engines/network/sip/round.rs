@@ -107,8 +107,10 @@ enum Tcp {
 /// Asks all targets, and returns their replies in the same order. The calling thread is left in
 /// another network namespace, so it must have no other work.
 pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
-    let (start, mut replies) = (Instant::now(), vec![HealthCheckResult::Unknown.into(); targets.len()]);
-    let (mut waiting, mut open) = (targets.iter().zip(&mut replies).enumerate(), Vec::new());
+    let start = Instant::now();
+    let mut replies = vec![HealthCheckResult::Unknown.into(); targets.len()];
+    let mut waiting = targets.iter().zip(&mut replies).enumerate();
+    let mut open = Vec::new();
     loop {
         let room = if start.elapsed() < START_TIMEOUT { BURST.min(MAX_OPEN - open.len()) } else { 0 };
         for (number, (target, reply)) in waiting.by_ref().take(room) {

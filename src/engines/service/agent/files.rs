@@ -64,8 +64,8 @@ impl<'a> Copy<'a> {
     /// Runs a script with the copy's folder as `$1`, and the user's path as `$2`.
     fn script(&self, text: &str) -> Result<(), Problem> {
         let words = ["sh", "-ec", &format!("umask 022; {text}"), "sh", &self.folder, self.path];
-        let (exit, path) =
-            (run(&self.agent, &words, &[], self.session)?, quoted(Path::new(self.path).display()));
+        let exit = run(&self.agent, &words, &[], self.session)?;
+        let path = quoted(Path::new(self.path).display());
         match exit.code {
             0 => Ok(()),
             IS_MISSING => Err(missing(format!("the server has no file or folder for {path}"))),
@@ -127,7 +127,8 @@ pub(in crate::service) fn upload(
     file: &GuestPath,
     session: &Session,
 ) -> Result<(), Problem> {
-    let (copy, mut input) = (Copy::begin(server_dir, file, CHECK_TARGET, session)?, session.input());
+    let copy = Copy::begin(server_dir, file, CHECK_TARGET, session)?;
+    let mut input = session.input();
     session.accept()?;
     copy.with_file(&copy.data_file(), "wb", |handle| {
         loop {

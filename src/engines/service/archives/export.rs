@@ -64,7 +64,8 @@ impl Service {
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (store, server_dir) = (self.pools.get(pool)?, self.server_dirs.of(server));
+        let store = self.pools.get(pool)?;
+        let server_dir = self.server_dirs.of(server);
         let _lock = self.locks.take(server, LockKind::Volume, context)?;
         self.finish_interrupted_work(&server_dir);
         let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
@@ -78,7 +79,8 @@ impl Service {
         manifest: &Manifest,
         session: &Session,
     ) -> Result<(), Problem> {
-        let (store, server) = (self.pools.get(pool)?, manifest.id);
+        let store = self.pools.get(pool)?;
+        let server = manifest.id;
         match store.kind() {
             StoreKind::Qcow2 => store.read_snapshot(server, point, &|folder| {
                 if !layers::is_layered(folder) {

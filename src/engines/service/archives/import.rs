@@ -102,7 +102,8 @@ impl Service {
     }
 
     pub(super) fn await_import(&self, epoch_token: EpochToken, context: &CallContext) -> Result<(), Problem> {
-        let (began, mut has_polled) = (Instant::now(), false);
+        let began = Instant::now();
+        let mut has_polled = false;
         loop {
             let state = self.imports.with(epoch_token, |import| {
                 import.awaited_at = Some(Instant::now());
@@ -144,7 +145,8 @@ impl Service {
         session: &Session,
         work: impl FnOnce(&CallContext) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (context, (done, is_done)) = (&CallContext::default(), mpsc::channel::<()>());
+        let context = &CallContext::default();
+        let (done, is_done) = mpsc::channel::<()>();
         let watch = move || {
             while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 if let Err(problem) = self.check_wanted(epoch_token, session) {
@@ -181,7 +183,8 @@ impl Service {
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (server, store) = (epoch_token.server, self.pools.get(pool)?);
+        let server = epoch_token.server;
+        let store = self.pools.get(pool)?;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         if let Some((_, folder)) = self.find_volume(server)? {
             return Err(invalid(format!("{server} has a volume here already, in {}", folder.display())));

@@ -27,7 +27,8 @@ impl Service {
         disk_bytes: Option<u64>,
         session: &Session,
     ) -> Result<(), Problem> {
-        let (epoch, server_dir) = (self.epochs.epoch(server)?, self.server_dirs.of(server));
+        let epoch = self.epochs.epoch(server)?;
+        let server_dir = self.server_dirs.of(server);
         let require_stopped = || match guest(&server_dir) {
             Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
             None => Ok(()),

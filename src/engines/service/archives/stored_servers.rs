@@ -30,7 +30,9 @@ impl Service {
         if let Ok(shared) = self.pools.shared(pool) {
             return self.stored_servers_in_ceph(&shared, context);
         }
-        let (store, mut stored_servers, mut count) = (self.pools.get(pool)?, Vec::new(), 0);
+        let store = self.pools.get(pool)?;
+        let mut stored_servers = Vec::new();
+        let mut count = 0;
         for server in store.servers()? {
             context.check()?;
             let stored_server = self.stored_server(store.as_ref(), server)?;
@@ -67,7 +69,9 @@ impl Service {
     }
 
     fn stored_server(&self, store: &dyn VolumeStore, server: ServerId) -> Result<StoredServer, Problem> {
-        let (home, engine, mut copies) = (store.home(), store.kind().engine(), Vec::new());
+        let home = store.home();
+        let engine = store.kind().engine();
+        let mut copies = Vec::new();
         // The snapshot of an image has the id of its volume.
         let points = store.snapshots(server)?.into_iter().map(|snapshot| snapshot.point);
         for point in points.filter(|point| !is_temporary(*point) && point.get() != server.get()) {
@@ -76,7 +80,8 @@ impl Service {
                 manifest.as_ref().map_or_else(|| store.made_at(server, point), |other_manifest| Ok(other_manifest.taken_at))?;
             copies.push(StoredCopy { point: Some(point), made_at, manifest });
         }
-        let (newest, volume) = (copies.last().and_then(|copy| copy.point), store.volume(server)?);
+        let newest = copies.last().and_then(|copy| copy.point);
+        let volume = store.volume(server)?;
         if let Some(folder) = &volume {
             copies.push(StoredCopy {
                 point: None,

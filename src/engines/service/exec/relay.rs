@@ -66,14 +66,13 @@ pub(super) fn from_terminal(
     master: &File,
     session: &Session,
 ) -> io::Result<()> {
-    let (mut command_end, mut open_master) = (command_end, Some(master.as_fd()));
+    let mut command_end = command_end;
+    let mut open_master = Some(master.as_fd());
     // The time and the bytes that are left for the last output, once the command has ended.
     let mut allowance: Option<(Duration, usize)> = None;
     loop {
-        let (start, watched) = (
-            Instant::now(),
-            [Some(command.exit_descriptor()), command_end.as_ref().map(AsFd::as_fd), open_master],
-        );
+        let start = Instant::now();
+        let watched = [Some(command.exit_descriptor()), command_end.as_ref().map(AsFd::as_fd), open_master];
         let [has_ended, has_command_ended, _] = wait(session, watched, allowance.map(|(time, _)| time))?;
         let waited = start.elapsed();
         let count = send_chunk(master, Frame::Data, session)?;
@@ -84,7 +83,8 @@ pub(super) fn from_terminal(
         allowance = allowance
             .map(|(time, bytes)| (time.saturating_sub(waited), bytes.saturating_sub(count.unwrap_or(0))));
         if has_command_ended {
-            (command_end, allowance) = (None, Some((OUTPUT_TIME_AFTER_EXIT, OUTPUT_BYTES_AFTER_EXIT)));
+            command_end = None;
+            allowance = Some((OUTPUT_TIME_AFTER_EXIT, OUTPUT_BYTES_AFTER_EXIT));
         }
         if allowance.take_if(|(time, bytes)| time.is_zero() || *bytes == 0).is_some() {
             command.close_terminal();

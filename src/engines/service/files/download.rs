@@ -52,8 +52,8 @@ pub(super) fn send(files: &GuestFiles, request: &GuestPath, session: &Session) -
         )));
     }
     session.accept()?;
-    let (mut out, copy) =
-        (BufWriter::with_capacity(MAX_BODY, session), format!("copy {}", quoted_path(path)));
+    let mut out = BufWriter::with_capacity(MAX_BODY, session);
+    let copy = format!("copy {}", quoted_path(path));
     if request.is_archive {
         let top_name = Path::new(path.file_name().unwrap_or(OsStr::new(DEFAULT_TOP_NAME)));
         let archive = ManuallyDrop::new(Builder::new(&mut out));
@@ -109,10 +109,8 @@ impl<W: Write> Packer<'_, W> {
     /// Looks up a path below a folder without following any link. `None`: the guest has removed or
     /// replaced the file meanwhile, or the file is on a FUSE mount that is closed to the host.
     fn find_below(&self, folder: &Found, path: &Path) -> io::Result<Option<Found>> {
-        let (flags, below) = (
-            OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC,
-            ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS,
-        );
+        let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let below = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
         let handle = openat2(&folder.handle, Path::new(".").join(path), flags, Mode::empty(), below);
         match handle.map_err(io::Error::from).and_then(|handle| self.files.describe(handle.into())) {
             Ok(found) => Ok(Some(found)),
@@ -125,7 +123,8 @@ impl<W: Write> Packer<'_, W> {
 
     /// Appends a folder without its contents, a file or a link. Anything else is left out.
     fn append(&mut self, name: &Path, found: &Found) -> io::Result<()> {
-        let (mut header, (uid, gid)) = (Header::new_gnu(), found.owner());
+        let mut header = Header::new_gnu();
+        let (uid, gid) = found.owner();
         header.set_uid(uid.into());
         header.set_gid(gid.into());
         header.set_mode(found.metadata.mode() & 0o7777);

@@ -146,7 +146,8 @@ fn stage(
     step: &Step<'_>,
     context: &CallContext,
 ) -> io::Result<()> {
-    let (uid, gid) = (FIRST_ID + step.owner.0, FIRST_ID + step.owner.1);
+    let uid = FIRST_ID + step.owner.0;
+    let gid = FIRST_ID + step.owner.1;
     let set_owner_and_mode = |file: &File, mode: u32| {
         fchown(file, Some(uid), Some(gid))?;
         file.set_permissions(Permissions::from_mode(mode))
@@ -175,7 +176,8 @@ fn stage(
                 let link = open_below(&parent, name, OFlags::PATH)?;
                 // The guest may have put another file in the link's place by now.
                 if link.metadata()?.is_symlink() {
-                    let (uid, gid) = (Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)));
+                    let uid = Some(Uid::from_raw(uid));
+                    let gid = Some(Gid::from_raw(gid));
                     rustix::fs::chownat(&link, "", uid, gid, AtFlags::EMPTY_PATH)?;
                 }
             }

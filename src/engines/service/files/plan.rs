@@ -78,7 +78,8 @@ impl<'a> Plan<'a> {
             }
             Some(_) | None => path.to_owned(),
         };
-        let (mut steps, mut path_bytes) = (Vec::<Step<'a>>::new(), 0);
+        let mut steps = Vec::<Step<'a>>::new();
+        let mut path_bytes = 0;
         for (source, entry) in &spool.entries {
             let path: PathBuf = top.iter().chain(source).collect();
             let is_in_new_folder = steps.last().is_some_and(|step| source.starts_with(step.source));

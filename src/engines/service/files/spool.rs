@@ -126,7 +126,8 @@ impl Spool {
         entry: &mut tar::Entry<'_, impl Read>,
         allowance: &Cell<u64>,
     ) -> Result<(), Problem> {
-        let (kind, name) = (entry.header().entry_type(), entry.path().map_err(input_problem)?.into_owned());
+        let kind = entry.header().entry_type();
+        let name = entry.path().map_err(input_problem)?.into_owned();
         if kind.is_pax_global_extensions() {
             return Ok(());
         }
@@ -199,7 +200,8 @@ impl Spool {
 
     fn receive_file(&mut self, mut contents: impl Read, mode: u32) -> Result<Entry, Problem> {
         // The count of entries grows with each file, so it serves as the file's unique number.
-        let (number, mut bytes) = (self.entries.len(), 0);
+        let number = self.entries.len();
+        let mut bytes = 0;
         take_space(&mut self.space_guard, FILE_OVERHEAD_BYTES)?;
         let mut file = File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
         loop {

@@ -73,7 +73,8 @@ pub(super) fn with_link<T>(
 ) -> Result<T, Problem> {
     session.accept()?;
     session.set_timeout(SILENCE_LIMIT).failed_to("set up the connection")?;
-    let ((arrivals, messages), (beats, is_over)) = (mpsc::sync_channel(QUEUE_LENGTH), mpsc::channel::<()>());
+    let (arrivals, messages) = mpsc::sync_channel(QUEUE_LENGTH);
+    let (beats, is_over) = mpsc::channel::<()>();
     let link = &Link {
         session,
         messages: Mutex::new(messages),

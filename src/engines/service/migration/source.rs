@@ -24,16 +24,21 @@ use crate::stores::parts_of;
 impl Service {
     pub(super) fn send_machine(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
         let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
-        let (_volume, _power, server_dir) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(epoch_token.server));
+        let _volume = lock(LockKind::Volume)?;
+        let _power = lock(LockKind::Power)?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         // The target would not know that it has to thaw the machine.
         agent::thaw_at(&server_dir)?;
         self.flush_image(epoch_token.server);
-        let ((hardware, volume), mut side) = (self.describe_machine(epoch_token.server)?, Side::source(&server_dir)?);
+        let (hardware, volume) = self.describe_machine(epoch_token.server)?;
+        let mut side = Side::source(&server_dir)?;
         let pair = || UnixStream::pair().failed_to("make a socket");
-        let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
+        let (disk, its_disk) = pair()?;
+        let (memory, its_memory) = pair()?;
+        let disk_bytes = hardware.disk_bytes;
         let sent = with_link(session, |link, pumps| {
-            let (check, never_cancel) = (|| link.check(), || Ok(()));
+            let check = || link.check();
+            let never_cancel = || Ok(());
             pumps.start(disk, memory)?;
             link.send(&Message::Hardware(Box::new(hardware)))?;
             send_files(link, &volume)?;

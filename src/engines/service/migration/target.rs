@@ -54,8 +54,9 @@ impl Service {
     ) -> Result<(), Problem> {
         checks::check_definition(definition)?;
         let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
-        let (_volume, _power, server_dir) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(epoch_token.server));
+        let _volume = lock(LockKind::Volume)?;
+        let _power = lock(LockKind::Power)?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         self.shutdown.allow_start().and(self.leases.allow_start(epoch_token.server))?;
         self.settle_arrival(&server_dir)?;
         if let Some((_, folder)) = self.find_volume(epoch_token.server)? {
@@ -77,7 +78,9 @@ impl Service {
         pumps: &Pumps<'_, '_>,
         epoch_token: EpochToken, definition: &RunConfig,
     ) -> Result<(), Problem> {
-        let (server_dir, context, never_cancel) = (self.server_dirs.of(epoch_token.server), CallContext::default(), || Ok(()));
+        let server_dir = self.server_dirs.of(epoch_token.server);
+        let context = CallContext::default();
+        let never_cancel = || Ok(());
         let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(unexpected_message()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
@@ -99,8 +102,8 @@ impl Service {
         self.filters.follow(&server_dir, definition)?;
         limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
         let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
-        let (mut side, (idle, _its_end)) =
-            (Side::target(&server_dir)?, UnixStream::pair().failed_to("make a socket")?);
+        let mut side = Side::target(&server_dir)?;
+        let (idle, _its_end) = UnixStream::pair().failed_to("make a socket")?;
         let mirror = if shared.is_some() { idle } else { side.open_disk()? };
         side.expect_memory(its_memory)?;
         pumps.start(mirror, memory)?;
@@ -121,7 +124,8 @@ impl Service {
 
     pub(super) fn conclude(&self, epoch_token: EpochToken, context: &CallContext) -> Result<Option<u32>, Problem> {
         let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
-        let (_power, server_dir) = (self.lock(epoch_token, LockKind::Power, context)?, self.server_dirs.of(epoch_token.server));
+        let _power = self.lock(epoch_token, LockKind::Power, context)?;
+        let server_dir = self.server_dirs.of(epoch_token.server);
         self.settle_arrival(&server_dir)?;
         let arrival = records::read::<Arrival>(&Mark::Arrived.path(&server_dir))?;
         Ok(arrival
@@ -163,7 +167,8 @@ fn note_arrival(server_dir: &ServerDir, arrival: Arrival) -> Result<(), Problem>
 
 /// Receives the files beside the disk, which have at most so many bytes together.
 fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Problem> {
-    let (mut file, what) = (None, "write the machine's files");
+    let mut file = None;
+    let what = "write the machine's files";
     loop {
         match (link.receive(&|| Ok(()))?, &mut file) {
             (Message::File(name), _) if hardware::FILES.contains(&name.as_str()) => {

@@ -124,13 +124,15 @@ impl Hooks {
     /// have failed least often, the first goes first.
     pub(super) fn follow(&mut self, routing: &Routing, claims: &[&Claim]) {
         let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
-        let (mut attempts, mut paces) = (std::mem::take(&mut self.attempts), std::mem::take(&mut self.paces));
+        let mut attempts = std::mem::take(&mut self.attempts);
+        let mut paces = std::mem::take(&mut self.paces);
         for (claim, hook) in claims.iter().filter_map(|claim| Some((*claim, claim.hook.as_ref()?))) {
             let own = attempts.remove(&(claim.address, claim.generation)).unwrap_or_default();
             by_hook.entry(hook).or_default().push((claim, own));
         }
         for (hook, mut all) in by_hook {
-            let (mut pace, now) = (paces.remove(hook).unwrap_or_default(), since_boot());
+            let mut pace = paces.remove(hook).unwrap_or_default();
+            let now = since_boot();
             all.iter_mut().for_each(|(_, attempts)| attempts.collect(&mut pace));
             let running = all.iter().filter(|(_, attempts)| attempts.running.is_some()).count();
             let waiting =
@@ -158,7 +160,8 @@ impl Hooks {
         claim: &Claim,
         context: CallContext,
     ) -> Result<JoinHandle<Result<(), Problem>>, Problem> {
-        let (mut command, name) = (self.command(hook)?, hook.to_owned());
+        let mut command = self.command(hook)?;
+        let name = hook.to_owned();
         command
             .env("PALISADE_ADDRESS", claim.address.to_string())
             .env("PALISADE_HOST", host)

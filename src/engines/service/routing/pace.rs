@@ -44,13 +44,17 @@ mod tests {
     /// The requests of one host for its addresses, and when the last is switched, if the provider
     /// fails for the first `fault` seconds.
     fn requests(addresses: usize, hosts: u32, fault: u64) -> (usize, u64) {
-        let (mut pace, mut count, mut left, mut now) = (Pace::default(), 0, addresses, Duration::ZERO);
+        let mut pace = Pace::default();
+        let mut count = 0;
+        let mut left = addresses;
+        let mut now = Duration::ZERO;
         while 0 < left {
             if pace.allows(now, 0, hosts, count < addresses) {
                 let has_succeeded = fault <= now.as_secs();
                 pace.start(now);
                 pace.end(now, has_succeeded);
-                (count, left) = (count + 1, left - usize::from(has_succeeded));
+                count = count + 1;
+                left = left - usize::from(has_succeeded);
             }
             now += Duration::from_millis(50);
         }

@@ -44,7 +44,8 @@ impl History {
         let began = self.run.take().map_or(ended, |run| run.began);
         self.endings.push(PastRun { began, ended, cause });
         self.endings.drain(..self.endings.len().saturating_sub(MAX_ENDINGS));
-        (self.ending_count, self.last_output) = (self.ending_count.saturating_add(1), last_output);
+        self.ending_count = self.ending_count.saturating_add(1);
+        self.last_output = last_output;
     }
 
     /// Replaces the present run, since the guest has rebooted.

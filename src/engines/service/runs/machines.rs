@@ -30,7 +30,8 @@ pub(super) fn follow(
 ) -> Result<Follower, Problem> {
     let work = move || {
         let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(server_dir.server, run, change);
-        let (mut cause, mut console) = (ExitCause::Unknown, Vec::new());
+        let mut cause = ExitCause::Unknown;
+        let mut console = Vec::new();
         let events = Events::connect(&server_dir.folder);
         let has_events = events.is_ok();
         for event in events.into_iter().flatten() {

@@ -24,7 +24,8 @@ impl Service {
     /// Returns whether the image has the wanted snapshot.
     fn clear_image(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<bool, Problem> {
         // The server's own locks stay free, so that a stalled Ceph holds up none of its copies.
-        let (server, pool) = (wanted.epoch_token.server, self.pools.shared(&wanted.pool)?);
+        let server = wanted.epoch_token.server;
+        let pool = self.pools.shared(&wanted.pool)?;
         let other_id = ServerId::new(server.get().map(|byte| !byte));
         let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
         let Some(store) = pool.inherit(wanted)? else { return Ok(false) };

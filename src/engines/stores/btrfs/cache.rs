@@ -66,7 +66,8 @@ impl Advisor {
 /// Starts writing a file's dirty pages before `end`, and frees the clean ones. The path may be
 /// hostile.
 fn advise(folder: &File, path: &[u8], end: u64) -> io::Result<()> {
-    let (flags, inside) = (OFlags::PATH | OFlags::CLOEXEC, ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS);
+    let flags = OFlags::PATH | OFlags::CLOEXEC;
+    let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
     let file =
         records::reopen_regular_file(&rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?)?;
     Ok(rustix::fs::fadvise(file, 0, NonZeroU64::new(end), Advice::DontNeed)?)
@@ -86,7 +87,8 @@ mod tests {
         fs::create_dir_all(inner.join("folder")).unwrap();
         fs::write(top.join("outside"), "x").and(fs::write(inner.join("file"), "x")).unwrap();
         symlink("../outside", inner.join("link")).unwrap();
-        let (folder, absolute) = (File::open(&inner).unwrap(), top.join("outside").display().to_string());
+        let folder = File::open(&inner).unwrap();
+        let absolute = top.join("outside").display().to_string();
         let opened = ["file", "folder", "link", "../outside", &absolute]
             .map(|path| advise(&folder, path.as_bytes(), 1).is_ok());
         fs::remove_dir_all(top).unwrap();

@@ -103,7 +103,8 @@ fn skip_inode_numbers(volume: &Path, whole: &File, count: u64, context: &CallCon
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
         File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?).metadata().map(|file| file.ino())
     };
-    let (volume, last) = (File::open(volume)?, next(whole)?.saturating_add(count));
+    let volume = File::open(volume)?;
+    let last = next(whole)?.saturating_add(count);
     while next(&volume)? < last {
         context.check().map_err(io::Error::other)?;
     }

@@ -50,7 +50,8 @@ fn btrfs(arguments: &[&str], path: &Path) -> Result<String, Problem> {
 
 impl Quotas {
     pub(super) fn new(home: &Path, records: &Path) -> Self {
-        let (home, marker) = (home.to_owned(), records.join(QUOTA_MARKER));
+        let home = home.to_owned();
+        let marker = records.join(QUOTA_MARKER);
         Self { home, marker, sysfs: OnceLock::new(), volumes: Mutex::default() }
     }
 
@@ -120,7 +121,8 @@ impl Quotas {
             [only] => self.limit(only.id, bytes),
             parts => {
                 let headroom = bytes.saturating_sub(parts.iter().map(|part| part.used_bytes).sum());
-                let (count, mut rest) = (parts.len() as u64, headroom);
+                let count = parts.len() as u64;
+                let mut rest = headroom;
                 for (others, part) in (1..=count).rev().zip(parts) {
                     let share = rest / others;
                     rest -= share;
@@ -201,8 +203,8 @@ fn still_counting() -> Problem {
 /// The quota of a volume with these parts.
 fn sum_of(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
     let sum = |field: fn(&Qgroup) -> u64| parts.iter().map(field).fold(0, u64::saturating_add);
-    let (used_bytes, limit) =
-        (sum(|part| part.used_bytes), sum(|part| part.limit_bytes.unwrap_or(part.used_bytes)));
+    let used_bytes = sum(|part| part.used_bytes);
+    let limit = sum(|part| part.limit_bytes.unwrap_or(part.used_bytes));
     let limit_bytes = parts.first()?.limit_bytes.map(|_| limit);
     let least = limit.saturating_sub(used_bytes) / parts.len() as u64 / 2;
     let is_short =

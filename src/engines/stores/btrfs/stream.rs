@@ -170,7 +170,8 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
         while let Some(unseen @ [_, ..]) = rest.get(self.to_skip..) {
             let (start, after) = unseen.split_at(unseen.len().min(HEAD_BYTES as usize - self.head.len()));
             self.head.extend(start);
-            (rest, self.to_skip) = (after, 0);
+            rest = after;
+            self.to_skip = 0;
             if self.head.len() == HEAD_BYTES as usize {
                 // After a header that cannot be parsed, the rest of the stream is not inspected.
                 let found = read_head(&mut self.head.as_slice()).ok();
@@ -342,12 +343,14 @@ mod tests {
         let stream = |name, base| whole(&[opening(name, OWN, base), write("a"), clone(OWN, "b"), write("c")]);
         let sent = stream("x", BASE);
         for size in 1..=sent.len() {
-            let (mut input, mut paths) = (io::BufReader::with_capacity(size, &*sent), Vec::new());
+            let mut input = io::BufReader::with_capacity(size, &*sent);
+            let mut paths = Vec::new();
             let mut note = |chunk: Chunk<'_>| {
                 assert_eq!((chunk.offset, chunk.bytes), (9, 200));
                 paths.extend_from_slice(chunk.path);
             };
-            let (mut at_source, mut at_target) = (Vec::new(), Vec::new());
+            let mut at_source = Vec::new();
+            let mut at_target = Vec::new();
             let mut watched = ChunkReporter::new(&mut at_source, &mut note);
             sent.chunks(size).for_each(|piece| watched.write_all(piece).unwrap());
             assert_eq!((watched.to_skip, watched.head.len()), (0, 0), "{size}");

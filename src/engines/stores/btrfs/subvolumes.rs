@@ -36,7 +36,8 @@ pub(super) fn snapshot_writable(from: &Path, to: &Path) -> Result<(), Problem> {
 /// The subvolumes below the one with this id, each with the id of its parent. Parents come before
 /// their children. It stops at one more than [`MAX_NESTED`].
 pub(super) fn below(pool: &File, id: u64) -> Result<Vec<(u64, Child)>, Problem> {
-    let (mut found, mut searched) = (Vec::<(u64, Child)>::new(), 0);
+    let mut found = Vec::<(u64, Child)>::new();
+    let mut searched = 0;
     let mut next = Some(id);
     while let Some(parent) = next {
         let children = btrfs_calls::children(pool, parent, MAX_NESTED + 1 - found.len());
@@ -55,7 +56,8 @@ pub(super) fn has_children(path: &Path) -> Result<bool, Problem> {
 
 /// The paths of the subvolumes in a volume, relative to it. Parents come before their children.
 pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
-    let (pool, mut paths) = (open(volume)?, Vec::<(u64, PathBuf)>::new());
+    let pool = open(volume)?;
+    let mut paths = Vec::<(u64, PathBuf)>::new();
     for (parent, Child { id, folder, name }) in below(&pool, describe(volume)?.id)? {
         let inside = btrfs_calls::path_of(&pool, parent, folder).map_err(|error| {
             let name = quoted(Path::new("…").join(&name).display());

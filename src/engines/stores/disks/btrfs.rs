@@ -55,7 +55,8 @@ impl BtrfsDisks {
     }
 
     fn layout(&self) -> Result<Layout, Problem> {
-        let (usage, stats) = (self.ask(&["device", "usage", "--raw"])?, self.ask(&["device", "stats"])?);
+        let usage = self.ask(&["device", "usage", "--raw"])?;
+        let stats = self.ask(&["device", "stats"])?;
         Ok(Layout::parse([&usage, &stats, &self.ask(&["filesystem", "df", "--raw"])?], self.is_of_setup))
     }
 
@@ -125,7 +126,8 @@ impl Disks for BtrfsDisks {
         // A scrub reads what is committed, and outlives a service that was killed.
         File::open(&self.folder).and_then(|file| Ok(rustix::fs::syncfs(file)?)).failed_to("sync the pool")?;
         let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
-        let (layout, status) = (self.layout()?, || self.ask(&["scrub", "status", "-R"]));
+        let layout = self.layout()?;
+        let status = || self.ask(&["scrub", "status", "-R"]);
         let copies = layout.condition().disks.len().min(2) as u64;
         self.limit_speed(if is_throttled { THROTTLED_BYTES } else { 0 });
         let ended = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
@@ -197,7 +199,8 @@ impl Mirror {
     /// Mounts the file system if it lacks exactly one disk, and returns whether it has. With all
     /// disks that is the work of systemd, or somebody has unmounted it on purpose.
     pub(in crate::stores) fn mount_degraded(&self) -> Result<bool, Problem> {
-        let (place, token) = (Path::new(&self.mount_point), format!("UUID={}", self.uuid));
+        let place = Path::new(&self.mount_point);
+        let token = format!("UUID={}", self.uuid);
         if files::is_mounted(place) {
             return Ok(false);
         }

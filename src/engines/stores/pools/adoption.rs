@@ -137,7 +137,8 @@ impl Backing<'_> {
 
     /// Undoes [`Self::connect`] after a failure. It removes only links and empty folders.
     fn disconnect(&self) {
-        let (context, mount) = (CallContext::default(), self.records.join("mount"));
+        let context = CallContext::default();
+        let mount = self.records.join("mount");
         let undo = || {
             if self.has_zpool()? {
                 zfs::call("zpool", &["export", &self.zpool()], &context)?;

@@ -147,7 +147,8 @@ impl Backing<'_> {
         if !self.is_unfinished() {
             return self.check_vacant();
         }
-        let (context, mount) = (CallContext::default(), self.records.join("mount"));
+        let context = CallContext::default();
+        let mount = self.records.join("mount");
         if files::is_mounted(&mount) {
             run(command("umount").arg(mount), &context)?;
         }
@@ -186,7 +187,8 @@ impl Backing<'_> {
     /// has one, as it does while containers of an earlier service run. A device that it makes is
     /// released with its last mount.
     pub(super) fn attach(&self) -> Result<(), Problem> {
-        let (context, mount) = (CallContext::default(), self.records.join("mount"));
+        let context = CallContext::default();
+        let mount = self.records.join("mount");
         if self.record.kind == StoreKind::Zfs {
             if !zfs::exists(&self.zpool())? {
                 let folder = self.records.display().to_string();

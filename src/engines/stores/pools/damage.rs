@@ -104,7 +104,8 @@ impl Search<'_> {
 
     /// Holes are skipped, since a guest can make a file of any length.
     fn file(&mut self, found: &OwnedFd) -> io::Result<()> {
-        let (file, mut at) = (reopen_regular_file(found)?, 0);
+        let file = reopen_regular_file(found)?;
+        let mut at = 0;
         // The page cache may still have what the disk has lost.
         let _only_advice = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
         while self.context.check().is_ok() {

@@ -68,7 +68,8 @@ impl Backing<'_> {
 
     /// Adds a file to the zpool, since zfs-fuse notices a longer file only at the next import.
     fn grow_zpool(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
-        let (zpool, mut present) = (self.zpool(), 0);
+        let zpool = self.zpool();
+        let mut present = 0;
         let status = zfs::call("zpool", &["status", &zpool], context)?;
         for file in self.files() {
             if file.file_name().is_some_and(|name| status.contains(&format!("/{} ", name.display()))) {
@@ -103,7 +104,8 @@ impl Backing<'_> {
 
 fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
     if wanted < present {
-        let (present, wanted) = (format_bytes(present), format_bytes(wanted));
+        let present = format_bytes(present);
+        let wanted = format_bytes(wanted);
         return Err(invalid(format!(
             "the pool has {present}, and cannot shrink to {wanted}; give a larger size"
         )));

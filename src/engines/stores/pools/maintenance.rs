@@ -113,7 +113,8 @@ impl Pools {
     /// `None`: the pool is neither on btrfs nor on ZFS.
     fn with_disks(&self, name: &str) -> Result<Option<PoolWithDisks>, Problem> {
         let record = self.record_of(name)?;
-        let (backing, is_in_file) = (self.backing(&record), matches!(record.backing, PoolSite::Loop(_)));
+        let backing = self.backing(&record);
+        let is_in_file = matches!(record.backing, PoolSite::Loop(_));
         let (disks, is_of_setup): (Box<dyn Disks>, bool) = match record.kind {
             StoreKind::Zfs => {
                 let capacity = self.get(name)?.capacity()?;
@@ -141,7 +142,8 @@ impl Pools {
 
     /// Changes what is remembered of a pool, and returns it. A full disk keeps no repair from going on.
     fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
-        let (location, known) = (self.backing(record).location(), self.finished_records());
+        let location = self.backing(record).location();
+        let known = self.finished_records();
         let mut all = held(&self.maintenance.histories);
         let before = all.get(&record.name).filter(|history| history.location == location).cloned();
         let new = || History { location, since: Some(SystemTime::now()), ..History::default() };
@@ -158,7 +160,8 @@ impl Pools {
     }
 
     fn read_condition(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
-        let (condition, known) = (disks.condition()?, self.remember(record, |_| {}));
+        let condition = disks.condition()?;
+        let known = self.remember(record, |_| {});
         // While a disk misses writes, the others' last commit is noted again and again.
         let is_current = known.mirror.as_ref().is_some_and(|mirror| mirror.has(condition.disks.len()));
         let mirror = if is_current && condition.worst().is_none() {
@@ -244,8 +247,8 @@ impl Pools {
         context: &CallContext,
     ) -> Result<Scrubbed, Problem> {
         let PoolWithDisks { record, disks, .. } = pool;
-        let (has_lacked_disk, found) =
-            (self.read_condition(pool)?.1.has_lacked_disk, disks.scrub(is_throttled, context)?);
+        let has_lacked_disk = self.read_condition(pool)?.1.has_lacked_disk;
+        let found = disks.scrub(is_throttled, context)?;
         let search = || damage::find(self.get(&record.name)?.as_ref(), context);
         let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
@@ -256,7 +259,8 @@ impl Pools {
         if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_throttled && found == Scrubbed::Clean) {
             disks.reset_errors()?;
         }
-        let (errors, scrubbed_at) = (disks.condition()?.errors(), Some(SystemTime::now()));
+        let errors = disks.condition()?.errors();
+        let scrubbed_at = Some(SystemTime::now());
         self.remember(record, |history| {
             *history = History {
                 scrubbed_at,
@@ -361,7 +365,8 @@ mod tests {
 
     #[test]
     fn a_scrub_is_due_monthly_and_at_most_daily_for_new_errors_but_never_without_a_disk() {
-        let (day, began) = (REPAIR_INTERVAL, SystemTime::UNIX_EPOCH + 12 * SCRUB_INTERVAL);
+        let day = REPAIR_INTERVAL;
+        let began = SystemTime::UNIX_EPOCH + 12 * SCRUB_INTERVAL;
         let history =
             History { since: Some(began), scrubbed_at: Some(began), errors: 2, ..History::default() };
         let maintenance_work = |name: Option<&str>, errors, now| {

@@ -53,7 +53,8 @@ impl Pools {
         backing.unmount()?;
         let mut records = held(&self.records).clone();
         for record in records.iter_mut().filter(|record| record.name == name) {
-            (record.is_made, record.is_removed) = (false, true);
+            record.is_made = false;
+            record.is_removed = true;
         }
         self.save(records)?;
         self.finish_removal(name)
@@ -100,7 +101,8 @@ impl Backing<'_> {
     }
 
     fn unmount(&self) -> Result<(), Problem> {
-        let (context, mount) = (CallContext::default(), self.records.join("mount"));
+        let context = CallContext::default();
+        let mount = self.records.join("mount");
         match self.record.kind {
             _ if !files::is_mounted(&mount) => Ok(()),
             StoreKind::Zfs => zfs::call("zfs", &["unmount", &self.dataset()], &context).map(drop),

@@ -64,7 +64,8 @@ impl Disk {
         if !is_layered(files) {
             return Self::of_file(files.join(RAW_DISK));
         }
-        let (folder, damaged) = (files.join(FOLDER), || io::Error::other("the map of its layers is damaged"));
+        let folder = files.join(FOLDER);
+        let damaged = || io::Error::other("the map of its layers is damaged");
         let map = fs::read(folder.join(MAP))?;
         let numbers = Vec::from_iter(map.as_chunks().0.iter().copied().map(u64::from_le_bytes));
         let (length, rest) = numbers.split_first().ok_or_else(damaged)?;
@@ -80,7 +81,9 @@ impl Disk {
     }
 
     pub(super) fn of_file(path: PathBuf) -> io::Result<Self> {
-        let (layer, mut extents, mut offset) = (Layer::open(path)?, Vec::new(), 0);
+        let layer = Layer::open(path)?;
+        let mut extents = Vec::new();
+        let mut offset = 0;
         while let Some(start) = stream::next_data(&layer.file, offset)? {
             offset = rustix::fs::seek(&layer.file, SeekFrom::Hole(start))?;
             extents.push((start..offset, 0));
@@ -111,7 +114,8 @@ impl Disk {
         for (range, layer) in
             extents::from(&self.extents, offset).iter().take_while(|(other_range, _)| other_range.start < end)
         {
-            let (start, end) = (range.start.max(offset), range.end.min(end));
+            let start = range.start.max(offset);
+            let end = range.end.min(end);
             let part = block.get_mut((start - offset) as usize..(end - offset) as usize);
             self.file(*layer)?.read_exact_at(part.unwrap_or_default(), start)?;
         }

@@ -39,7 +39,9 @@ pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result
     server.current_dir(folder).args(["--format=qcow2", &format!("--socket=/proc/self/cwd/{SOCKET}"), DISK]);
     program::read_from(&mut server, context, |_| {
         let mut socket = connect(&folder.join(SOCKET))?;
-        let (total, mut done, mut chunk) = (extents::bytes(&disk.extents), 0, Vec::new());
+        let total = extents::bytes(&disk.extents);
+        let mut done = 0;
+        let mut chunk = Vec::new();
         for (range, _) in &disk.extents {
             for offset in range.clone().step_by(CHUNK_BYTES as usize) {
                 chunk.resize(CHUNK_BYTES.min(range.end - offset) as usize, 0);
@@ -56,7 +58,8 @@ pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result
 }
 
 fn connect(path: &Path) -> io::Result<UnixStream> {
-    let (path, mut socket) = (ShortPath::to(path)?, Err(io::ErrorKind::TimedOut.into()));
+    let path = ShortPath::to(path)?;
+    let mut socket = Err(io::ErrorKind::TimedOut.into());
     wait_for(START_TIMEOUT, || {
         socket = UnixStream::connect(&path);
         socket.is_ok()
@@ -69,7 +72,8 @@ fn connect(path: &Path) -> io::Result<UnixStream> {
 }
 
 fn send(socket: &mut UnixStream, kind: u32, offset: u64, data: &[u8]) -> io::Result<()> {
-    let (cookie, length) = ([0; 8], (data.len() as u32).to_be_bytes());
+    let cookie = [0; 8];
+    let length = (data.len() as u32).to_be_bytes();
     let head =
         [&REQUEST_MAGIC.to_be_bytes()[..], &kind.to_be_bytes(), &cookie, &offset.to_be_bytes(), &length];
     socket.write_all(&head.concat()).and_then(|()| socket.write_all(data))

@@ -89,7 +89,9 @@ impl<'a> Pair<'a> {
         context: &CallContext,
         mut take: impl FnMut(u64, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let (mut new, mut old, mut offset) = (Vec::new(), Vec::new(), 0);
+        let mut new = Vec::new();
+        let mut old = Vec::new();
+        let mut offset = 0;
         while let Some((range, ())) = extents::from(&self.ranges, offset).first() {
             offset = offset.max(range.start - range.start % BLOCK_BYTES);
             let count = BLOCK_BYTES.min(self.new.length - offset);
@@ -130,7 +132,8 @@ pub(super) fn write(
 
 /// The bytes of data in the stream that [`write()`] would make.
 pub(super) fn estimate(folder: &Path, base: Option<&Path>, context: &CallContext) -> io::Result<u64> {
-    let (base, mut bytes) = (open_all(base)?, 0);
+    let base = open_all(base)?;
+    let mut bytes = 0;
     for (name, file) in open_all(Some(folder))? {
         let pair = Pair::new(&file, base.get(&name));
         if pair.old.is_none() {
@@ -195,10 +198,14 @@ pub(super) fn read(
     base: Option<&Path>,
     context: &CallContext,
 ) -> io::Result<()> {
-    let (mut made, mut block, mut base) = (Vec::<Arriving>::new(), Vec::new(), open_all(base)?);
+    let mut made = Vec::<Arriving>::new();
+    let mut block = Vec::new();
+    let mut base = open_all(base)?;
     while let Some(&letter) = input.fill_buf()?.first() {
         input.consume(1);
-        let (first, count, has_room) = (read_u64(input)?, read_u64(input)?, made.len() < MAX_FILES);
+        let first = read_u64(input)?;
+        let count = read_u64(input)?;
+        let has_room = made.len() < MAX_FILES;
         match (letter, made.last_mut()) {
             (b'F', _) if has_room && first <= MAX_LENGTH && count <= MAX_NAME => {
                 let mut name = vec![0; count as usize];
@@ -235,7 +242,8 @@ fn is_safe_file_name(name: &str) -> bool {
 
 /// Copies a file and keeps its holes. A file system that can share blocks does so.
 pub(crate) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
-    let (length, mut offset) = (from.metadata()?.len(), 0);
+    let length = from.metadata()?.len();
+    let mut offset = 0;
     while let Some(start) = next_data(from, offset)? {
         offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + COPY_STEP_BYTES);
         from.seek(io::SeekFrom::Start(start))?;

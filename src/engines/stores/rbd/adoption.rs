@@ -35,8 +35,8 @@ impl SharedPool {
         if self.has(server) || !self.ceph.watchers(&device.image)?.is_empty() {
             return Ok(None);
         }
-        let (epoch, is_machine) =
-            (self.claims(server).read()?.newest(), self.ceph.size(&disk::name_of(server))?.is_some());
+        let epoch = self.claims(server).read()?.newest();
+        let is_machine = self.ceph.size(&disk::name_of(server))?.is_some();
         let close = || device.close(UNMOUNT_TIMEOUT).and_then(|()| files::remove(&device.folder));
         // A service that was killed may have left a mount.
         let found = close().and_then(|()| device.mount_for_reading()).and_then(|()| {

@@ -74,7 +74,8 @@ impl Ceph {
     }
 
     pub(super) fn save(&self, key: &Password) -> Result<(), Problem> {
-        let (CephPool { monitors, user, .. }, keyring) = (&self.access, self.folder.join(KEYRING_FILE));
+        let CephPool { monitors, user, .. } = &self.access;
+        let keyring = self.folder.join(KEYRING_FILE);
         let config = format!(
             "[global]\nmon_host = {monitors}\nkeyring = \"{}\"\nlog_to_file = false\nlog_to_stderr = false\n\
              err_to_stderr = false\nadmin_socket =\nrbd_cache = false\nrbd_concurrent_management_ops = 64\n\
@@ -104,7 +105,9 @@ impl Ceph {
 
     /// Fails with `Missing` if Ceph lacks the object, and with `TargetUnreachable` after the limit.
     pub(super) fn call_within(&self, limit: Duration, name: &str, words: &[&str]) -> Result<String, Problem> {
-        let (mut command, context, began) = (program::command(name), CallContext::default(), Instant::now());
+        let mut command = program::command(name);
+        let context = CallContext::default();
+        let began = Instant::now();
         command.env_remove("CEPH_ARGS").args(words).args(["--id", &self.access.user]);
         command.arg("--conf").arg(self.folder.join(CONFIG_FILE));
         if name != "ceph" && !words.contains(&"unmap") {

@@ -153,7 +153,9 @@ impl Claims<'_> {
         epoch: Epoch,
         open: impl FnOnce() -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let (before, opened, after) = (self.ceph.watchers(image)?, open()?, self.ceph.watchers(image)?);
+        let before = self.ceph.watchers(image)?;
+        let opened = open()?;
+        let after = self.ceph.watchers(image)?;
         // A later owner claims before it opens, so its client is never taken for this one.
         self.check(epoch)?;
         if after.is_subset(&before) {

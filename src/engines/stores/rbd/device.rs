@@ -145,7 +145,8 @@ impl Device<'_> {
 
     /// Mounts what [`Self::map`] has returned. Only a new image without a file system gets one.
     pub(super) fn mount(&self, source: &Path, is_new: bool) -> Result<(), Problem> {
-        let (mut magic, mount_point) = ([0; 8], self.mount_point());
+        let mut magic = [0; 8];
+        let mount_point = self.mount_point();
         File::open(source)
             .and_then(|file| file.read_exact_at(&mut magic, MAGIC.0))
             .failed_to("read the image")?;

@@ -134,7 +134,9 @@ impl SharedPool {
     /// What should be changed about the key and in Ceph.
     pub(crate) fn examine(&self) -> Result<Vec<MissingPrerequisite>, Problem> {
         self.probe()?;
-        let (user, pool, mut found) = (&self.ceph.access.user, &self.ceph.access.pool, Vec::new());
+        let user = &self.ceph.access.user;
+        let pool = &self.ceph.access.pool;
+        let mut found = Vec::new();
         let mut add = |what: &str, remedy: &str| {
             found.push(MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() })
         };

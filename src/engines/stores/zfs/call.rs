@@ -70,12 +70,14 @@ fn call_within(
 ) -> Result<String, Problem> {
     refuse_suspended(zpool)?;
     refuse_overdue(zpool)?;
-    let (mut command, own, (sender, answer)) =
-        (command(program), CallContext::default(), mpsc::sync_channel(1));
+    let mut command = command(program);
+    let own = CallContext::default();
+    let (sender, answer) = mpsc::sync_channel(1);
     command.args(arguments);
     let theirs = own.clone();
     let thread = Builder::new().spawn(move || drop(sender.send(run(&mut command, &theirs))));
-    let (thread, started) = (thread.map_err(failed("start a thread"))?, Instant::now());
+    let thread = thread.map_err(failed("start a thread"))?;
+    let started = Instant::now();
     let problem = loop {
         match answer.recv_timeout(CANCEL_CHECK_INTERVAL) {
             Ok(result) => return result,

@@ -31,7 +31,9 @@ impl Zfs {
     /// Does the cleanup while the caller holds the lock `receiving`. A step that fails is skipped
     /// until the next call.
     pub(super) fn clean_up_locked(&self, server: ServerId) {
-        let (mut skipped, mut former_image, mut image) = (BTreeSet::new(), None, None);
+        let mut skipped = BTreeSet::new();
+        let mut former_image = None;
+        let mut image = None;
         for _ in 0..MAX_CLEANUP_STEPS {
             let step = |family: &ServerDatasets| {
                 image = self.image_of(server, family);

@@ -28,8 +28,8 @@ impl Zfs {
         let values: BTreeMap<_, _> = table.lines().filter_map(|row| row.rsplit_once('\t')).collect();
         let quota = |name: &&str| {
             let number_of = |property| values.get(format!("{name}\t{property}").as_str())?.parse::<u64>().ok();
-            let (used_bytes, limit_bytes) =
-                (number_of("referenced")?, number_of("refquota").filter(|bytes| *bytes > 0));
+            let used_bytes = number_of("referenced")?;
+            let limit_bytes = number_of("refquota").filter(|bytes| *bytes > 0);
             Some(Quota { server: owner(name)?, used_bytes, unwritten_bytes: 0, limit_bytes, is_uneven: false })
         };
         Ok(volumes.iter().filter_map(quota).collect())

@@ -23,8 +23,10 @@ impl Zfs {
             let mut left_over = family.lines.iter().filter(|line| line.role == Role::Reader);
             left_over.try_for_each(|line| self.destroy_reader(server, &line.name))?;
             let origin = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let (clone, folder) = (self.new_dataset_name(server, family)?, self.reader_folder(server));
-            let (role, mountpoint) = (format!("{ROLE}=reader"), format!("mountpoint={}", folder.display()));
+            let clone = self.new_dataset_name(server, family)?;
+            let folder = self.reader_folder(server);
+            let role = format!("{ROLE}=reader");
+            let mountpoint = format!("mountpoint={}", folder.display());
             zfs(&["clone", "-o", &role, "-o", "canmount=noauto", "-o", &mountpoint, &origin.name, &clone])?;
             let result = mount(&clone, &folder).and_then(|()| read(&folder));
             if let Err(problem) = self.destroy_reader(server, &clone) {

@@ -44,7 +44,8 @@ fn run(host: &Host, text: &str) -> String {
 fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
     require_root!();
     let tools = Path::new(WORKSPACE).join("target/tools");
-    let (kernel, agent) = (tools.join("guest-kernel"), tools.join("guest-agent/usr/sbin/qemu-ga"));
+    let kernel = tools.join("guest-kernel");
+    let agent = tools.join("guest-agent/usr/sbin/qemu-ga");
     if !kernel.join("vmlinuz").exists() || !agent.exists() {
         return not_run("`make setup-test` on Debian fetches the kernel and the guest agent");
     }
@@ -85,7 +86,8 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
 fn a_routed_address_is_served_too(host: &Host) {
     let mut definition = host.definition(4);
     let nic = definition.nic.as_mut().unwrap();
-    (nic.address, nic.gateway) = ("203.0.113.0/32".parse().unwrap(), [169, 254, 1, 1].into());
+    nic.address = "203.0.113.0/32".parse().unwrap();
+    nic.gateway = [169, 254, 1, 1].into();
     nic.bridge = Some("br8".to_owned());
     host.ok(make(epoch_token(4), image(&host.scratch.0), None));
     host.ok(EngineRequest::Start(epoch_token(4), definition));
@@ -134,7 +136,8 @@ fn commands_pass_through(host: &Host) {
         )
     };
     assert_eq!(host.session(exec(&["none-such"], Exec::default()), b"").end, Ok(127));
-    let (env, terminal) = (vec!["A=b c".to_owned()], Some(TerminalSize { columns: 80, rows: 24 }));
+    let env = vec!["A=b c".to_owned()];
+    let terminal = Some(TerminalSize { columns: 80, rows: 24 });
     assert_eq!(
         host.session(exec(&["sh", "-c", "echo $A"], Exec { env, terminal, ..Exec::default() }), b"").text(),
         "b c\r\n"

@@ -105,7 +105,8 @@ fn bytes_of_snapshots(host: &Host) -> u64 {
 fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
     require_root!();
     let pair = Pair::new(16);
-    let (source, numbers) = (&pair.source, std::cell::Cell::new(1));
+    let source = &pair.source;
+    let numbers = std::cell::Cell::new(1);
     let changes = |commands: &[&str], most_bytes: u64| {
         commands.iter().for_each(|command| pair.write(command));
         let sent = pair.copy_and_compare(numbers.replace(numbers.get() + 1) + 1);
@@ -155,7 +156,8 @@ fn its_export_has_one_raw_disk(host: &Host, number: u8) {
 
 fn a_rollback_needs_no_full_snapshot(host: &Host, number: u8) {
     host.stop(1, 0);
-    let (epoch_token, before) = (epoch_token_in(1, 2), bytes_of_snapshots(host));
+    let epoch_token = epoch_token_in(1, 2);
+    let before = bytes_of_snapshots(host);
     host.ok(EngineRequest::ReplaceVolume { epoch_token, pool: POOL.to_owned(), point: point(number) });
     host.ok(EngineRequest::Snapshot(epoch_token, point(99)));
     assert!(bytes_of_snapshots(host) < before + MIB);

@@ -26,7 +26,8 @@ fn with_nic(host: &Host, number: u8, edit: impl FnOnce(&mut NicConfig)) -> RunCo
 fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> EngineRequest {
     let definition = with_nic(host, number, |nic| {
         nic.address = format!("10.{network}.0.{number}/24").parse().unwrap();
-        (nic.gateway, nic.bridge) = ([10, network, 0, 254].into(), Some(bridge.to_owned()));
+        nic.gateway = [10, network, 0, 254].into();
+        nic.bridge = Some(bridge.to_owned());
     });
     EngineRequest::Start(epoch_token(number), definition)
 }
@@ -175,7 +176,8 @@ fn a_machine_that_has_lost_its_bridge_is_plugged_in_again() {
 fn lose_the_bridge(kind: StoreKind) {
     let host = host_with(kind, 1);
     host.start(1);
-    let (port, impaired) = (port_of(&host, "br9"), [Running { is_impaired: true, ..running(1) }]);
+    let port = port_of(&host, "br9");
+    let impaired = [Running { is_impaired: true, ..running(1) }];
     let mends = |fault: &str| {
         ip(&host, &fault.replace("PORT", &port));
         assert_eq!(host.running(), impaired, "{fault}");

@@ -118,14 +118,12 @@ const OVA_TOOLS: &str = r#"rm -f given; ovf() { n=0; { echo '<o:Envelope xmlns:o
 #[test]
 fn an_ova_is_read_through_its_descriptor() {
     require_root!();
-    let (host, scripts) = (
-        host_with_disks(),
-        [
+    let host = host_with_disks();
+    let scripts = [
             r#"gzip <vmdk >'a b'; ovf 'o:href="a%20b"'; mf pbx.ovf 'a b'; tar cf given pbx.ovf 'a b' pbx.mf Disk1.vmdk"#,
             r#"split -a9 -db 300K vmdk part.; ovf "href='part' size='$(wc -c <vmdk)'"; sha1sum part.* >pbx.mf; tar cf given ./pbx.* ./part.*"#,
             r#"ovf 'href="qcow2"'; iconv -t utf16 pbx.ovf >wide.OVF; tar cf given wide.OVF qcow2"#,
-        ],
-    );
+        ];
     for (number, script) in (1..).zip(scripts) {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
         host.ok(make(epoch_token(number), image(&host.scratch.0.join("given")), None));
@@ -218,8 +216,8 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
 fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
     require_root!();
     let host = host_with_disks();
-    let (raw, sized) =
-        (image(&host.scratch.0.join("raw")), |bytes| vec![ServerOption::Disk(bytes), ServerOption::Uefi(true)]);
+    let raw = image(&host.scratch.0.join("raw"));
+    let sized = |bytes| vec![ServerOption::Disk(bytes), ServerOption::Uefi(true)];
     let setup = |bytes| GuestSetup { options: sized(bytes), ..GuestSetup::default() };
     host.refuses(make_with(1, raw.clone(), None, setup(16 << 20)), ProblemCode::Invalid, "cannot shrink");
     host.ok(make_with(1, raw, Some("a word for root"), setup(64 << 20)));

@@ -82,7 +82,8 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         let mut definition = host.definition(number);
         let nic = definition.nic.as_mut().unwrap();
         nic.address = format!("{address}/24").parse().unwrap();
-        (nic.gateway, nic.bridge) = (gateway.parse().unwrap(), Some(format!("br{number}")));
+        nic.gateway = gateway.parse().unwrap();
+        nic.bridge = Some(format!("br{number}"));
         host.ok(make_template(epoch_token(number), "busybox"));
         host.ok(EngineRequest::Start(epoch_token(number), definition.clone()));
         wait_until("it answers", || host.reaches(address));

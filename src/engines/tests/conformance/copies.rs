@@ -164,8 +164,8 @@ fn uploads_merge_like_cp(host: &Host) {
 
 fn failed_uploads_change_nothing(host: &Host) {
     let state = || (listing(host, "/srv"), listing(host, "/memory"));
-    let (before, start) =
-        (state(), || Layer::default().file("pbx/sip.conf", "lost").file("pbx/more/file", "lost"));
+    let before = state();
+    let start = || Layer::default().file("pbx/sip.conf", "lost").file("pbx/more/file", "lost");
     let mut huge = tar::Header::new_gnu();
     huge.set_path("huge").unwrap();
     huge.set_mode(0o644);
@@ -273,8 +273,11 @@ fn listing(host: &Host, path: &str) -> Vec<String> {
     let describe = |mut entry: tar::Entry<'_, &[u8]>| {
         let mut contents = entry.link_name_bytes().unwrap_or_default().into_owned();
         entry.by_ref().take(100).read_to_end(&mut contents).unwrap();
-        let (header, name) = (entry.header(), entry.path().unwrap());
-        let (uid, gid, mode) = (header.uid().unwrap(), header.gid().unwrap(), header.mode().unwrap());
+        let header = entry.header();
+        let name = entry.path().unwrap();
+        let uid = header.uid().unwrap();
+        let gid = header.gid().unwrap();
+        let mode = header.mode().unwrap();
         format!("{} {uid}:{gid} {mode:o} {}", name.display(), String::from_utf8_lossy(&contents))
     };
     let mut archive = tar::Archive::new(bytes.as_slice());

@@ -58,7 +58,8 @@ fn disk(host: &Host, chunks: &[(usize, &[u8])]) -> PathBuf {
 /// A host whose server 1 has some data in a small pool, and the definition of that server.
 fn host_with_small_pool() -> (Host, RunConfig) {
     let host = Host::new(StoreKind::Qcow2);
-    let (pool, site) = (SMALL.to_owned(), PoolSite::Loop(256 << 20));
+    let pool = SMALL.to_owned();
+    let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
     let contents = image(&disk(&host, &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])]));
     host.ok(EngineRequest::MakeVolume {
@@ -120,8 +121,8 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
 fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     require_root!();
     let (host, definition) = host_with_small_pool();
-    let (start, size) =
-        (EngineRequest::Start(epoch_token(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
+    let start = EngineRequest::Start(epoch_token(1), definition);
+    let size = || fs::metadata(disk_of(&host, 1)).unwrap().len();
     let before = size();
     leave(&host, 1 << 20);
     host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
@@ -197,7 +198,8 @@ fn a_disk_for_uefi_alone_is_refused() {
     let host = Host::new(StoreKind::Qcow2);
     let efi_type = 0x28732ac1_1ff8_d211_ba4b_00a0c93ec93b_u128.to_be_bytes();
     let gpt: [(usize, &[u8]); 3] = [(450, b"\xee"), (512, b"EFI PART"), (1_024 + 14 * 128, &efi_type)];
-    let (windows, active) = ((0x163, &b"Invalid partition table"[..]), (462, &b"\x80"[..]));
+    let windows = (0x163, &b"Invalid partition table"[..]);
+    let active = (462, &b"\x80"[..]);
     let with_gpt = |more: &[(usize, &'static [u8])]| [&gpt[..], more].concat();
     for chunks in [with_gpt(&[]), with_gpt(&[windows]), vec![(450, &b"\xef"[..])]] {
         host.refuses(

@@ -110,11 +110,13 @@ fn honest() -> Vec<(&'static str, Frame)> {
 }
 
 fn forged() -> Vec<(&'static str, Frame, Filtered)> {
-    let (call, other) = (udp(10_000, 20_000, &[0; 12]), Filtered::OtherProtocol);
+    let call = udp(10_000, 20_000, &[0; 12]);
+    let other = Filtered::OtherProtocol;
     let address = |text: &str| Filtered::Address(text.parse().unwrap());
     let foreign = |number| Filtered::Mac(mac(number));
     let answer = |target, options: &[(u8, Mac)]| ipv6(OWN6, ICMPV6, &discovery(136, target, options));
-    let (router, advertisement) = (Filtered::RouterAdvertisement, icmpv6(134));
+    let router = Filtered::RouterAdvertisement;
+    let advertisement = icmpv6(134);
     vec![
         ("a foreign MAC address", from(mac(2), &ipv4(OWN4, 0, &call)), foreign(2)),
         ("a foreign MAC address in IPv6", from(mac(2), &ipv6(OWN6, UDP, &call)), foreign(2)),

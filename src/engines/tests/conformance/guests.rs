@@ -29,8 +29,8 @@ fn make_with(number: u8, contents: Contents, setup: GuestSetup) -> EngineRequest
 }
 
 fn configured(host: &Host, number: u8, name_server: &str, zone: &str) -> RunConfig {
-    let (name_servers, options) =
-        (vec![name_server.parse().unwrap()], vec![ServerOption::TimeZone(zone.into())]);
+    let name_servers = vec![name_server.parse().unwrap()];
+    let options = vec![ServerOption::TimeZone(zone.into())];
     RunConfig { name_servers, options, ..host.definition(number) }
 }
 
@@ -182,7 +182,8 @@ fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
     host.ok(make_with(3, snapshot, GuestSetup::default()));
     host.start(2);
     let identity = |number| IDENTITY.map(|path| file(host, number, path));
-    let (original, clone) = (identity(1), identity(2));
+    let original = identity(1);
+    let clone = identity(2);
     assert!(original.iter().zip(&clone).all(|(one, other)| one != other && one != "public"));
     assert_eq!(identity(3), original);
     assert_eq!(file(host, 2, "etc/hostname"), "pbx2\n");
@@ -259,7 +260,8 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
 }
 
 fn an_earlier_volume_only_gets_what_it_lacks_and_odd_files_do_no_harm(host: &Host) {
-    let (volume, outside) = (host.volume(3), host.scratch.0.join("outside"));
+    let volume = host.volume(3);
+    let outside = host.scratch.0.join("outside");
     let etc = volume.join("rootfs/etc");
     fs::write(&outside, "untouched").unwrap();
     for path in [volume.join("written.json"), etc.join("resolv.conf"), etc.join("localtime")] {

@@ -47,7 +47,8 @@ pub(crate) fn is_bridge_quiet(host: &Host) -> bool {
 
 /// Ignores the first request, and challenges the same one when it is sent again.
 fn answer_the_second_datagram(socket: &UdpSocket) {
-    let (mut first, mut second) = ([0; 1_024], [0; 1_024]);
+    let mut first = [0; 1_024];
+    let mut second = [0; 1_024];
     let (_, from) = socket.recv_from(&mut first).unwrap();
     while socket.recv_from(&mut second).unwrap().1 != from {
         second.fill(0);
@@ -74,7 +75,8 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     host.ok(make_template(epoch_token(1), "registrar"));
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.options.push(ServerOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
-    let (v4, v6) = (definition.nic.clone().unwrap(), definition.more_addresses[0].clone());
+    let v4 = definition.nic.clone().unwrap();
+    let v6 = definition.more_addresses[0].clone();
     assert_eq!(check_health(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
     host.ok(EngineRequest::Start(epoch_token(1), definition));
     count_on_bridge(&host);
@@ -86,7 +88,10 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
 
     let udp = |port: u16| in_guest(&host, 1, || UdpSocket::bind(("::", port)).unwrap());
     let tcp = |port: u16| in_guest(&host, 1, || TcpListener::bind(("::", port)).unwrap());
-    let (slow, only_tcp, web, _deaf) = (udp(5_070), tcp(5_071), tcp(5_072), [udp(5_073), udp(5_074)]);
+    let slow = udp(5_070);
+    let only_tcp = tcp(5_071);
+    let web = tcp(5_072);
+    let _deaf = [udp(5_073), udp(5_074)];
     let behind_deaf_udp = tcp(5_074);
     let foreign = NicConfig { address: "10.9.0.77/24".parse().unwrap(), ..v4.clone() };
     let health_checks = [

@@ -113,7 +113,8 @@ impl Host {
         }
         command.args([PROGRAM, "engines", "--user", &USER.to_string()]).args(flags);
         // `scripts/with-qemu-10.sh` chooses QEMU through the test's own PATH.
-        let (scratch, inherited) = (self.scratch.0.display(), std::env::var("PATH").unwrap());
+        let scratch = self.scratch.0.display();
+        let inherited = std::env::var("PATH").unwrap();
         command.env("PATH", format!("{scratch}/bin:{inherited}:/usr/sbin:/sbin"));
         let service = command.arg("--directory").arg(self.client.directory()).spawn().unwrap();
         if let Some(mut earlier) = self.service.replace(service) {
@@ -297,7 +298,8 @@ impl Host {
 
     /// The folder of a volume, through the mounts of the service.
     pub(crate) fn volume(&self, number: u8) -> PathBuf {
-        let (service, folder) = (self.service.as_ref().unwrap().id(), self.client.directory().display());
+        let service = self.service.as_ref().unwrap().id();
+        let folder = self.client.directory().display();
         let mut find = Command::new("find");
         find.arg(format!("/proc/{service}/root{folder}/pools")).args([
             "-maxdepth",

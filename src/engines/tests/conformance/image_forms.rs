@@ -130,7 +130,9 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
         "tar -C root -cf tar sbin numbers etc; gzip <tar >gzip; xz <tar >xz; tar -C root -cf etc.tar etc",
     );
     let read = |name| fs::read(host.path(name)).unwrap();
-    let (tar, gzip, xz) = (read("tar"), read("gzip"), read("xz"));
+    let tar = read("tar");
+    let gzip = read("gzip");
+    let xz = read("xz");
     let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
     encoder.include_checksum(true).and_then(|()| encoder.write_all(&tar)).unwrap();
     let zstd = encoder.finish().unwrap();

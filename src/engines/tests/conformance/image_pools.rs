@@ -39,7 +39,8 @@ fn drop_image() -> EngineRequest {
 #[test]
 fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     require_root!();
-    let (btrfs, zfs) = (Host::new(StoreKind::Btrfs), Host::new(StoreKind::Zfs));
+    let btrfs = Host::new(StoreKind::Btrfs);
+    let zfs = Host::new(StoreKind::Zfs);
     btrfs.prepare(SMALL_ROOT);
     btrfs.prepare(RICH_ROOT);
     let bytes = btrfs.prepare("cd root; cat numbers holes sbin/* etc/* | wc -c").trim().parse().unwrap();
@@ -50,7 +51,8 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     btrfs.refuses(without_credentials, ProblemCode::Invalid, "needs a root password or an SSH key");
     btrfs.ok(make_added(1));
     btrfs.refuses(add_image(1, btrfs.path("root")), ProblemCode::Invalid, "has a volume with the id");
-    let (facts, attributes) = (btrfs.in_volume(1, FACTS), btrfs.in_volume(1, ATTRIBUTES));
+    let facts = btrfs.in_volume(1, FACTS);
+    let attributes = btrfs.in_volume(1, ATTRIBUTES);
     assert!(facts.starts_with("numbers 1879048262:1879048263 4755 2 "), "{facts}");
     assert!(attributes.contains("0200040048000070") && attributes.contains("=0x0a00"), "{attributes}");
 
@@ -148,7 +150,8 @@ fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
 fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_free() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let (name, site) = ("small".to_owned(), PoolSite::Loop(256 << 20));
+    let name = "small".to_owned();
+    let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name, kind: StoreKind::Btrfs, site });
     let free = || {
         let EngineResponse::Space(pools) = host.ok(EngineRequest::Space) else { panic!("another answer") };

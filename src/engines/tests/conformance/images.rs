@@ -166,7 +166,8 @@ fn a_volume_from_another_host_is_checked_before_it_runs() {
     let volume = host.volume(1);
     let refuses =
         |words| host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::Invalid, words);
-    let (launch, rootfs) = (volume.join("launch.json"), volume.join("rootfs"));
+    let launch = volume.join("launch.json");
+    let rootfs = volume.join("rootfs");
     let good = fs::read_to_string(&launch).unwrap();
     fs::write(&launch, good.replace("[]", r#"["A=1\nlxc.idmap ="]"#)).unwrap();
     refuses("not one line");

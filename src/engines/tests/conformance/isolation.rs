@@ -140,7 +140,8 @@ fn a_closed_network_is_only_answered(host: &Host) {
         is_closed(host, (1, 2), address(caller, 5_060));
         // A guest's own port may have the number of one of the hosts'.
         is_open(host, (2, 1), address(customer, PEERS));
-        let (asks, answers) = (socket(host, 2, 6_000), socket(host, 1, 5_060));
+        let asks = socket(host, 2, 6_000);
+        let answers = socket(host, 1, 5_060);
         wait_until("a question comes", || carries(&asks, &answers, address(customer, 5_060)));
         wait_until("its answer comes", || carries(&answers, &asks, address(caller, 6_000)));
         drop((asks, answers));

@@ -69,7 +69,8 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
     fs::write(host.volume(1).join("identity.json"), r#"{"cpu_model": "host"}"#).unwrap();
     host.start(1);
     fs::remove_file(earlier).and_then(|()| fs::remove_file(host.folder(1).join("user.json"))).unwrap();
-    let (qemu, open_disk) = (host.process(1, "qemu.pid"), empty_disk(&host.scratch.0, "open.qcow2", &[]));
+    let qemu = host.process(1, "qemu.pid");
+    let open_disk = empty_disk(&host.scratch.0, "open.qcow2", &[]);
     assert_eq!((user_of(&qemu).as_str(), opens(&host, 1, &open_disk).as_str()), (SHARED_USER, "OK"));
 
     host.start_engine_service(&[]);

@@ -195,8 +195,10 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
 
     host.start_engine_service(&[]);
     let mut definition = host.definition(1);
-    let (address, gateway) = ("10.8.0.1/24".parse().unwrap(), "10.8.0.254".parse().unwrap());
-    let (bridge, first) = (Some("br8".to_owned()), definition.nic.clone().unwrap());
+    let address = "10.8.0.1/24".parse().unwrap();
+    let gateway = "10.8.0.254".parse().unwrap();
+    let bridge = Some("br8".to_owned());
+    let first = definition.nic.clone().unwrap();
     definition.more_addresses.push(NicConfig { address, gateway, bridge, mac: mac(8), number: 1, ..first });
     reconfigure(&host, 1, definition);
     assert_eq!(passes(&host, "10.8.0.255"), [false; 2]);
@@ -218,7 +220,8 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     require_root!();
     let mut host = host_with(&[1]);
     host.start(1);
-    let (overtaken, late) = (grant(HOUR, &[1]), grant(SOON, &[1]));
+    let overtaken = grant(HOUR, &[1]);
+    let late = grant(SOON, &[1]);
     wait_for_clock(Duration::from_millis(late.until_millis));
     send(&host, late.clone());
     is_unplugged(&host);
@@ -338,7 +341,8 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
 /// Orders for a host whose own bridge stands in for the router. It claims server 1 in the epoch
 /// after this one.
 fn watch(host: &Host, claim: Option<u64>) -> Findings {
-    let (name, address) = ("lan".to_owned(), ADDRESS.parse().unwrap());
+    let name = "lan".to_owned();
+    let address = ADDRESS.parse().unwrap();
     let claim = claim.map(|epoch| WatchedServer {
         server: server(1),
         holder: HostId::new(2),
@@ -348,7 +352,8 @@ fn watch(host: &Host, claim: Option<u64>) -> Findings {
         mac: mac(1),
         mode: WatchMode::Claim,
     });
-    let (gateway, guest) = ("10.9.0.254".parse().unwrap(), "10.9.0.1/24".parse().unwrap());
+    let gateway = "10.9.0.254".parse().unwrap();
+    let guest = "10.9.0.1/24".parse().unwrap();
     let network = ProbedNetwork {
         name,
         bridge: "br9".to_owned(),
@@ -359,7 +364,8 @@ fn watch(host: &Host, claim: Option<u64>) -> Findings {
         is_unshared: false,
         is_unused: false,
     };
-    let (key, watched) = (FenceKey([7; 16]), Vec::from_iter(claim));
+    let key = FenceKey([7; 16]);
+    let watched = Vec::from_iter(claim);
     let orders = Orders { host: HostId::new(1), key, networks: vec![network], watched, sip_targets: vec![] };
     let EngineResponse::Findings(findings) = host.ok(EngineRequest::Watch(orders)) else {
         panic!("another answer")
@@ -384,7 +390,8 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     let path = |host: &Host| watch(host, None).paths.pop().map(|(_, path)| path);
     wait_until("the gateway answers", || path(&host).is_some_and(|path| path.gateway.is_some()));
     assert_eq!(path(&host).map(|path| (path.filter, path.is_gateway)), Some((None, true)));
-    let (confirmed_at, address) = (since_boot(), ADDRESS.parse().unwrap());
+    let confirmed_at = since_boot();
+    let address = ADDRESS.parse().unwrap();
     let fenced =
         FencedServer { server: server(1), epoch: Epoch::new(1), network: "lan".to_owned(), address, confirmed_at };
     send(&host, LeaseGrant { fenced: vec![fenced], ..grant(SOON, &[1]) });

@@ -80,7 +80,8 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.kill_service();
     kill(&host.init(1));
     host.start_engine_service(&[]);
-    let (success, memory) = (ExitCause::Exit(0), ExitCause::OutOfMemory);
+    let success = ExitCause::Exit(0);
+    let memory = ExitCause::OutOfMemory;
     assert_eq!(
         causes(&liveness_once(&host, 1, |server| server.ending_count == 6)),
         [ExitCause::Exit(3), success, success, memory, memory, ExitCause::Signal(9)]

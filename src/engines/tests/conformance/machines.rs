@@ -67,7 +67,8 @@ pub(crate) fn disk_of(host: &Host, number: u8) -> PathBuf {
 }
 
 pub(crate) fn start_of_disk(host: &Host, number: u8) -> String {
-    let (input, output) = (disk_of(host, number), host.scratch.0.join("sector"));
+    let input = disk_of(host, number);
+    let output = host.scratch.0.join("sector");
     let files = [format!("if={}", input.display()), format!("of={}", output.display())];
     output_of(Command::new("qemu-img").args(["dd", "-U", "-f", "qcow2", "bs=512", "count=1"]).args(files));
     fs::read_to_string(output).unwrap().trim_end_matches('\0').to_owned()
@@ -120,8 +121,8 @@ fn in_machine(host: &Host, script: &str) -> String {
 }
 
 fn it_is_unplugged_at_the_end_of_its_lease(host: &mut Host) {
-    let (qemu, question) =
-        (host.process(1, "qemu.pid"), [(1, sip(&host.definition(1).nic.unwrap(), 5_060))]);
+    let qemu = host.process(1, "qemu.pid");
+    let question = [(1, sip(&host.definition(1).nic.unwrap(), 5_060))];
     let end = renew(host, SOON, &[1]);
     host.kill_service();
     wait_for_clock(end);

@@ -69,7 +69,8 @@ impl Pair {
     /// Carries the frames of a move. `strike` is called before the first frame that begins with
     /// `step` is handed on, and returns whether the connection goes on.
     fn relay(&self, step: &[u8], strike: impl FnOnce() -> bool + Send) {
-        let (epoch_token, definition) = (epoch_token_in(1, self.epoch), self.hosts[1].definition(1).into());
+        let epoch_token = epoch_token_in(1, self.epoch);
+        let definition = self.hosts[1].definition(1).into();
         let source = self.hosts[0].open(SessionRequest::Migration(MigrationSession::Send(epoch_token))).unwrap();
         let target = self.hosts[1]
             .open(SessionRequest::Migration(MigrationSession::Receive(epoch_token, definition)))
@@ -178,7 +179,8 @@ fn a_machine_moves_live_or_goes_on_at_its_source() {
 }
 
 fn what_does_not_fit_is_refused(pair: &Pair) {
-    let (target, good) = (&pair.hosts[1], pair.hardware());
+    let target = &pair.hosts[1];
+    let good = pair.hardware();
     let check = |hardware: Hardware| {
         EngineRequest::Migration(MigrationRequest::Check(POOL.to_owned(), hardware.into()))
     };

@@ -14,7 +14,8 @@ const PINGS: &str = "for to in 192.0.2.2 2001:db8::2; do ping -c 1 -W 1 $to >/de
 fn with_nat(host: &Host, has_nat: bool) -> RunConfig {
     let mut definition = host.definition(1);
     let nic = NicConfig { has_nat, ..definition.nic.unwrap() };
-    let (address, gateway) = ("fd09::1/64".parse().unwrap(), "fd09::fe".parse().unwrap());
+    let address = "fd09::1/64".parse().unwrap();
+    let gateway = "fd09::fe".parse().unwrap();
     definition.more_addresses = vec![NicConfig { address, gateway, ..nic.clone() }];
     RunConfig { nic: Some(nic), ..definition }
 }

@@ -19,7 +19,8 @@ const FOREIGN: &str = "10.9.0.99";
 /// Server 2 has the addresses 10.9.0.2 and fd09::2.
 pub(crate) fn in_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
     let plain = host.definition(number);
-    let (address, gateway) = (format!("fd09::{number}/64").parse().unwrap(), "fd09::fe".parse().unwrap());
+    let address = format!("fd09::{number}/64").parse().unwrap();
+    let gateway = "fd09::fe".parse().unwrap();
     let more_addresses = vec![NicConfig { address, gateway, ..plain.nic.clone().unwrap() }];
     RunConfig { more_addresses, options: vec![ServerOption::AddressFilter(mode)], ..plain }
 }
@@ -118,8 +119,10 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
 }
 
 fn a_new_nic_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut definition: RunConfig) {
-    let (address, gateway) = ("10.8.0.1/24".parse().unwrap(), "10.8.0.254".parse().unwrap());
-    let (bridge, first) = (Some("br8".to_owned()), definition.nic.clone().unwrap());
+    let address = "10.8.0.1/24".parse().unwrap();
+    let gateway = "10.8.0.254".parse().unwrap();
+    let bridge = Some("br8".to_owned());
+    let first = definition.nic.clone().unwrap();
     definition.more_addresses.push(NicConfig { address, gateway, bridge, mac: mac(8), number: 1, ..first });
     reconfigure(host, 1, definition.clone());
     host.shell(1, "busybox ip address add 10.8.0.99/24 dev eth1");

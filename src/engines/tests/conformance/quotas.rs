@@ -142,13 +142,15 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
 #[test]
 fn a_spare_copy_leaves_a_server_the_room_of_its_disk() {
     require_root!();
-    let (host, pool) = (Host::new(StoreKind::Btrfs), "other".to_owned());
+    let host = Host::new(StoreKind::Btrfs);
+    let pool = "other".to_owned();
     host.ok(EngineRequest::MakePool {
         name: pool.clone(),
         kind: StoreKind::Btrfs,
         site: PoolSite::Loop(1 << 30),
     });
-    let (contents, setup) = (Contents::Template("busybox".to_owned()), Default::default());
+    let contents = Contents::Template("busybox".to_owned());
+    let setup = Default::default();
     host.ok(EngineRequest::MakeVolume {
         epoch_token: epoch_token(2),
         pool: pool.clone(),
@@ -161,7 +163,8 @@ fn a_spare_copy_leaves_a_server_the_room_of_its_disk() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
 
-    let (client, request) = (host.client.with_priority(Priority::Background), transfer(1, 1, &pool, false));
+    let client = host.client.with_priority(Priority::Background);
+    let request = transfer(1, 1, &pool, false);
     let copy = || block_on(engines::streams::copy(&client, &request, |_| {}));
     let problem = copy().unwrap_err();
     assert!(problem.code == ProblemCode::NoSpace && problem.detail.contains("may still write"), "{problem}");

@@ -89,7 +89,8 @@ fn tidied(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
 
 /// Takes a snapshot of server 1, and returns the request that stores it as this backup.
 fn upload(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
-    let (snapshot, manifest) = (point(100 + backup), manifest(host, backup));
+    let snapshot = point(100 + backup);
+    let manifest = manifest(host, backup);
     host.ok(EngineRequest::Snapshot(epoch_token(1), snapshot));
     let request = RepositoryRequest::Upload { pool: POOL.to_owned(), snapshot, manifest, limit_mbps: None };
     EngineRequest::Repository(to.clone(), request)
@@ -145,7 +146,8 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
     require_root!();
     let host = with_container(StoreKind::Btrfs);
     host.shell(1, "chown 1234:567 /srv/own; chmod 4750 /srv/own");
-    let (repository, files) = (folder(&host), host.shell(1, &format!("cd /; {LIST}")));
+    let repository = folder(&host);
+    let files = host.shell(1, &format!("cd /; {LIST}"));
     fs::write(host.volume(1).join("rootfs/root/of-the-host"), "").unwrap();
     assert_eq!(tidied(&host, &repository, &[]), []);
     let EngineResponse::Bytes(bytes) = host.ok(upload(&host, &repository, 1)) else {
@@ -227,7 +229,8 @@ fn a_state_is_stored_only_if_it_is_whole() {
 fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     require_root!();
     let host = with_container(StoreKind::Zfs);
-    let (repository, size) = (folder(&host), || by_hand(&host, "du -sm repository | cut -f1"));
+    let repository = folder(&host);
+    let size = || by_hand(&host, "du -sm repository | cut -f1");
     host.refuses(tidy(&repository, &[], false), ProblemCode::Missing, "has no folder");
     host.ok(tidy(&repository, &[], true));
     host.shell(1, "head -c 30000000 /dev/urandom >/large");
@@ -278,8 +281,8 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
     let path = |name: &str| host.scratch.0.join(name).display().to_string();
     let _server = serve(&host, &["sftp", "--key", &path("server"), "--authorized-keys", &path("client.pub")]);
     let with = |host_key: &str| {
-        let (key, host_key) =
-            (by_hand(&host, "base64 -w0 client"), fs::read_to_string(path(host_key)).unwrap());
+        let key = by_hand(&host, "base64 -w0 client");
+        let host_key = fs::read_to_string(path(host_key)).unwrap();
         let variables = [("SFTP_PRIVATE_KEY", key.as_str()), ("SFTP_HOST_KEY", host_key.trim())];
         access("sftp://ada@127.0.0.1:8000//pbx", PASSWORD, &variables)
     };
@@ -306,7 +309,8 @@ fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
     host.ok(restore(&repository, 1, 2));
     assert_eq!(tidied(&host, &repository, &[]), [*manifest(&host, 1)]);
 
-    let (server, remote) = (serve(&host, &["restic"]), access("rest:http://127.0.0.1:8000/", PASSWORD, &[]));
+    let server = serve(&host, &["restic"]);
+    let remote = access("rest:http://127.0.0.1:8000/", PASSWORD, &[]);
     host.ok(tidy(&remote, &[], true));
     output_of(Command::new("kill").args(["-STOP", &server.0.id().to_string()]));
     host.refuses(upload(&host, &remote, 3), ProblemCode::CopyTimeout, "has been silent");

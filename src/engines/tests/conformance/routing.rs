@@ -23,7 +23,8 @@ const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 /// Server 1 is on the first host, and server 2 on the second.
 fn spanning(host: HostId) -> Routing {
     let servers = vec![([10, 9, 0, 1].into(), ONE), ([10, 9, 0, 2].into(), TWO)];
-    let (bridge, range) = ("br9".to_owned(), "10.9.0.0/24".parse().unwrap());
+    let bridge = "br9".to_owned();
+    let range = "10.9.0.0/24".parse().unwrap();
     Routing {
         host,
         host_name: format!("h{host}"),
@@ -106,8 +107,10 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     }
     wait_until("the other host answers", || route(&one, &spanning(ONE)).silent.is_empty());
     let bind = |address: &'static str| move || UdpSocket::bind(address).unwrap();
-    let (neighbour, pbx) = (in_guest(&one, 1, bind("0.0.0.0:5070")), in_guest(&two, 2, bind("0.0.0.0:5060")));
-    let (phone, to_phone) = (outside.as_user(bind("0.0.0.0:5060")), "198.51.100.2:5060");
+    let neighbour = in_guest(&one, 1, bind("0.0.0.0:5070"));
+    let pbx = in_guest(&two, 2, bind("0.0.0.0:5060"));
+    let phone = outside.as_user(bind("0.0.0.0:5060"));
+    let to_phone = "198.51.100.2:5060";
     assert_eq!(pass(&neighbour, "10.9.0.2:5060", &pbx, 3_001), "10.9.0.1:5070");
     assert_eq!(pass(&neighbour, to_phone, &phone, 1), "198.51.100.1:5070");
 
@@ -135,7 +138,8 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
 #[test]
 fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     require_root!();
-    let (mut host, name) = (Host::new(StoreKind::Btrfs), "switch".to_owned());
+    let mut host = Host::new(StoreKind::Btrfs);
+    let name = "switch".to_owned();
     let claim = Claim {
         address: PUBLIC,
         servers: vec![server(1)],

@@ -85,7 +85,8 @@ fn only_root_and_the_hosts_user_may_send_requests() {
     for _ in 0..2 {
         engines::spawn(Path::new(PROGRAM), &client, USER).unwrap();
     }
-    let (served, refused) = (Ok(EngineResponse::Running(Vec::new())), Err(ProblemCode::EnginesUnreachable));
+    let served = Ok(EngineResponse::Running(Vec::new()));
+    let refused = Err(ProblemCode::EnginesUnreachable);
     let mut answers = vec![execute_as(0), execute_as(USER), execute_as(USER - 1)];
     fs::set_permissions(client.directory().join("orders.sock"), Permissions::from_mode(0o666)).unwrap();
     answers.push(execute_as(USER - 1));
@@ -122,7 +123,8 @@ fn bad_values_are_refused_before_anything_runs() {
     refuses_nic("multicast", &|nic| nic.mac = Mac([1; 6]));
     host.refuses(EngineRequest::SetMac(epoch_token(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
     host.refuses(EngineRequest::Stop(epoch_token(1), 601), ProblemCode::Invalid, "0 to 600");
-    let (mut stream, mut answer) = (connect(&host), String::new());
+    let mut stream = connect(&host);
+    let mut answer = String::new();
     stream.write_all(b"start everything\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
     assert!(answer.contains("cannot read the order"), "{answer}");
 
@@ -271,8 +273,8 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
     wait_until("it is cancelled", || has_ended(&program));
 
     close_gate(&host, "zfs", "snapshot");
-    let (phone, is_over) =
-        (in_guest(&host, 1, || UdpSocket::bind("127.0.0.1:0").unwrap()), AtomicBool::new(false));
+    let phone = in_guest(&host, 1, || UdpSocket::bind("127.0.0.1:0").unwrap());
+    let is_over = AtomicBool::new(false);
     let (program, was_frozen, _copy) = thread::scope(|scope| {
         scope.spawn(|| {
             let began = Instant::now();

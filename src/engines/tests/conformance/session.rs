@@ -96,7 +96,8 @@ impl Session {
     /// Reads all frames up to the last one.
     #[track_caller]
     pub(crate) fn finish(&self) -> Outcome {
-        let (mut data, mut errors) = (Vec::new(), Vec::new());
+        let mut data = Vec::new();
+        let mut errors = Vec::new();
         loop {
             match self.receive() {
                 Frame::Data(bytes) => data.extend(bytes),

@@ -63,7 +63,9 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
 
     let first_run = network_of(&host, 2);
     let over = |protocol: u8| [&b"HEP3\0\x14\0\0\0\x01\0\x07\x02\0\0\0\x02\0\x07"[..], &[protocol]].concat();
-    let (udp, tcp, longest) = (over(17), over(6), vec![7; 65_507]);
+    let udp = over(17);
+    let tcp = over(6);
+    let longest = vec![7; 65_507];
     report(&first_run, &[&udp, &[], &tcp, &longest]);
     assert_eq!([next_report(&session), next_report(&session)], [(server(2), tcp), (server(2), longest)]);
 

@@ -56,7 +56,8 @@ fn download(template: &str, archives: &Path) {
     command.args(["--mount", "setpriv", "--pdeathsig", "KILL", PROGRAM, "engines", "--user", "0"]);
     let mut service = command.arg("--directory").arg(client.directory()).spawn().unwrap();
     wait_until("the service answers", || block_on(client.execute(EngineRequest::Observe)).is_ok());
-    let (name, site) = (POOL.to_owned(), PoolSite::Loop(1 << 30));
+    let name = POOL.to_owned();
+    let site = PoolSite::Loop(1 << 30);
     let made = block_on(client.execute(EngineRequest::MakePool { name, kind: StoreKind::Btrfs, site }))
         .and_then(|_| block_on(client.execute(make_server(2, template, Vec::new()))));
     service.kill().unwrap();
@@ -161,7 +162,8 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     let mut moved = definition(host, 2);
     let nic = moved.nic.as_mut().unwrap();
     nic.address = "10.9.0.22/24".parse().unwrap();
-    let (address, gateway) = ("fd09::22/64".parse().unwrap(), "fd09::1".parse().unwrap());
+    let address = "fd09::22/64".parse().unwrap();
+    let gateway = "fd09::1".parse().unwrap();
     moved.more_addresses.push(engine_protocol::NicConfig { address, gateway, ..nic.clone() });
     host.ok(EngineRequest::Reconfigure(epoch_token(2), moved));
     let is_ready = "ss -Hltn | grep -q '\\(fd09::22\\|::\\)]:5061' && systemctl list-jobs | grep -q '^No'";

@@ -42,7 +42,8 @@ fn the_service_reports_its_version_and_refuses_a_member_that_it_does_not_know() 
     assert_eq!(host.ok(EngineRequest::Version), EngineResponse::Version(VERSION));
     let folder = std::fs::File::open(host.client.directory()).unwrap();
     for pointer in ["/Start/0", "/Start/1", "/Start/1/card"] {
-        let (mut request, mut answer) = (plain_start(), String::new());
+        let mut request = plain_start();
+        let mut answer = String::new();
         request.pointer_mut(pointer).unwrap()["later"] = json!(1);
         let socket = format!("/proc/self/fd/{}/orders.sock", std::os::fd::AsRawFd::as_raw_fd(&folder));
         let mut stream = UnixStream::connect(socket).unwrap();

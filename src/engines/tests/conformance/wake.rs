@@ -69,7 +69,8 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     wait_until("it is on the network", || host.reaches("10.9.0.1"));
     let listeners =
         [5_060, 22].map(|port| in_guest(&host, 1, || TcpListener::bind(("10.9.0.1", port)).unwrap()));
-    let (phone, other) = (connect(&host, "10.9.0.1:5060"), connect(&host, "10.9.0.1:22"));
+    let phone = connect(&host, "10.9.0.1:5060");
+    let other = connect(&host, "10.9.0.1:22");
     let [to_phone, to_other] = listeners.map(|listener| listener.accept().unwrap().0);
 
     host.ok(hide(&[5_060], 300));
@@ -80,7 +81,8 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     assert_eq!(heard(&phone), Err(ErrorKind::WouldBlock));
 
     host.ok(hide(&[], 0));
-    let (own, peer) = (phone.peer_addr().unwrap(), phone.local_addr().unwrap());
+    let own = phone.peer_addr().unwrap();
+    let peer = phone.local_addr().unwrap();
     host.refuses(
         wake(&definition, "10.9.0.77:5060".parse().unwrap(), peer),
         ProblemCode::Invalid,

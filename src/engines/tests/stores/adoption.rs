@@ -50,8 +50,10 @@ fn adopt_and_check(mut host: Host, path: &str, [old, new]: [Vec<u8>; 2]) {
 
 async fn a_pool_in_a_file_is_adopted_where_it_is_with_all_its_data(kind: StoreKind) {
     let host = Host::new("old", kind, &PoolSite::Loop(SIZE));
-    let (data, folder) = (fill(&host), host.client.directory().join("pools").join(POOL));
-    let (folder, pools) = (folder.to_str().unwrap(), new_service());
+    let data = fill(&host);
+    let folder = host.client.directory().join("pools").join(POOL);
+    let folder = folder.to_str().unwrap();
+    let pools = new_service();
     if kind == StoreKind::Zfs {
         Pools::open(host.client.directory()).unwrap().grow(POOL, 2 * SIZE, &CallContext::default()).unwrap();
         assert_refused(&pools, folder, "zpool export");

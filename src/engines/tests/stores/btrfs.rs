@@ -17,11 +17,13 @@ fn path_of(host: &Host, number: u16) -> String {
 #[test]
 fn an_idle_volume_costs_under_4_kib_more_than_btrfs_send() {
     isolated(async {
-        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(MIB);
         (1..=2).for_each(|number| a.snapshot(number));
         a.ship(&b, &shipment(1, None)).await.unwrap();
-        let ((near, mut left), (mut right, far)) = (connection().await, connection().await);
+        let (near, mut left) = connection().await;
+        let (mut right, far) = connection().await;
         let step = shipment(2, Some(1));
         let counting = tokio::io::copy_bidirectional(&mut left, &mut right);
         let (sent, counts) = tokio::join!(ship(&a.client, &b.client, (near, far), &step), counting);
@@ -36,7 +38,8 @@ fn an_idle_volume_costs_under_4_kib_more_than_btrfs_send() {
 #[test]
 fn a_snapshot_that_was_made_writable_is_no_base() {
     isolated(async {
-        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         let data = a.create(MIB);
         (1..=3).for_each(|number| a.snapshot(number));
         a.ship(&b, &shipment(1, None)).await.unwrap();
@@ -54,7 +57,8 @@ fn a_snapshot_that_was_made_writable_is_no_base() {
 #[test]
 fn streams_that_clone_stay_incremental_in_both_directions() {
     isolated(async {
-        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(MIB);
         sh(&format!("cd {}; mkdir log; fallocate -l 8M log/journal", a.volume().display()));
         // The second and third go forth, and the fourth back to a base that was never received.
@@ -159,7 +163,8 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
     isolated(async {
         let host = Host::new("a", StoreKind::Btrfs, &PoolSite::Loop(256 << 20));
         sh("echo kept > /mnt/outside");
-        let (path, zero) = (15, &[0; 8][..]);
+        let path = 15;
+        let zero = &[0; 8][..];
         let write = |name: &[u8]| command(15, &[(path, name), (18, zero), (19, b"changed")]);
         let null = command(
             5,

@@ -99,12 +99,14 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
     isolated(async {
         let (pools, [first, second]) = mirror("palisade");
         power_off(pools, [second]);
-        let (pools, context) = (boot(), CallContext::default());
+        let pools = boot();
+        let context = CallContext::default();
         let sum = write("voicemail");
         assert_eq!(pools.examine(POOL), Some((vec![PoolFlaw::FailingDisk(None)], None)));
         assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("storage replace main missing"));
 
-        let (new, used) = (Disk::new("c"), Disk::new("d"));
+        let new = Disk::new("c");
+        let used = Disk::new("d");
         sh(&format!("mkswap {}", used.0));
         for (old, new, words) in [
             ("missing", used.0.as_str(), "holds data (swap)"),
@@ -181,7 +183,9 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
 fn a_mirror_of_zfs_that_lacks_a_disk_is_noticed_and_gets_another() {
     isolated_with_zfs(async {
         sh("cd /mnt; truncate -s 128M a b; zpool create -m none tank mirror /mnt/a /mnt/b");
-        let (pools, new, context) = (make(StoreKind::Zfs, "tank"), Disk::new("c"), CallContext::default());
+        let pools = make(StoreKind::Zfs, "tank");
+        let new = Disk::new("c");
+        let context = CallContext::default();
         sh("zpool offline tank /mnt/b");
         assert_eq!(flaws(&pools), [PoolFlaw::FailingDisk(None)]);
         pools.replace_disk(POOL, "missing", &new.0, &context).unwrap();

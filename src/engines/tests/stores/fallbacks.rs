@@ -45,7 +45,8 @@ fn spoil(host: &Host, base: u16, pattern: &str) {
 }
 
 async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
-    let (a, b) = (faulty("a", kind).await, faulty("b", kind).await);
+    let a = faulty("a", kind).await;
+    let b = faulty("b", kind).await;
     a.create(MIB);
     a.snapshot(1);
     a.ship(&b, &shipment(1, None)).await.unwrap();
@@ -63,7 +64,8 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     }
 
     // A source of an earlier version sends one stream, and is told to try again if it is corrupt.
-    let (data, step) = (a.change(0, &noise(4, 4_096), 4), shipment(4, Some(3)));
+    let data = a.change(0, &noise(4, 4_096), 4);
+    let step = shipment(4, Some(3));
     spoil(&b, 3, "*receive *");
     for expected in [Err(ProblemCode::CorruptStream), Ok(None)] {
         let (near, far) = connection().await;

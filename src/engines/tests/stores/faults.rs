@@ -44,10 +44,11 @@ async fn proxy(
     place: Option<usize>,
     strike: impl AsyncFnOnce(&mut [u8]) -> bool,
 ) {
-    let ((mut from_source, mut to_source), (mut from_target, mut to_target)) =
-        (source.split(), target.split());
+    let (mut from_source, mut to_source) = source.split();
+    let (mut from_target, mut to_target) = target.split();
     let forth = async {
-        let (mut buffer, mut passed) = (vec![0; 64 << 10], Vec::<u8>::new());
+        let mut buffer = vec![0; 64 << 10];
+        let mut passed = Vec::<u8>::new();
         while place.map_or(
             !passed[passed.len().saturating_sub(200)..].windows(7).any(|bytes| bytes == b"{\"End\":"),
             |place| passed.len() < place,
@@ -76,7 +77,8 @@ async fn through_proxy(
     place: Option<usize>,
     strike: impl AsyncFnOnce(&mut [u8]) -> bool,
 ) -> Result<Transfer, Problem> {
-    let ((near, from_source), (to_target, far)) = (connection().await, connection().await);
+    let (near, from_source) = connection().await;
+    let (to_target, far) = connection().await;
     tokio::join!(
         ship(&clients[0], &clients[1], (near, far), shipment),
         proxy(from_source, to_target, place, strike)
@@ -127,8 +129,11 @@ async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, fault: 
 async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
     use Fault::{Cut, CutAtEnd, Flip, KillSource, KillTarget, KillTargetAtEnd, Stall};
     let rounds: u64 = std::env::var(ROUNDS).map_or(1, |text| text.parse().unwrap());
-    let (mut attempts, mut resumed, mut committed) = (0, 0, 0);
-    let (mut a, mut b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    let mut attempts = 0;
+    let mut resumed = 0;
+    let mut committed = 0;
+    let mut a = Host::serving("a", kind).await;
+    let mut b = Host::serving("b", kind).await;
     a.create(2 * MIB);
     let mut earlier: Option<(u16, Vec<u8>)> = None;
     for round in 0..rounds {
@@ -184,7 +189,8 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
 }
 
 async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: StoreKind) {
-    let (mut a, mut b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    let mut a = Host::serving("a", kind).await;
+    let mut b = Host::serving("b", kind).await;
     a.create(3 * MIB);
     let data = a.change(0, &noise(1, 2 * MIB), 1);
     cut(&a, &b, &shipment(1, None)).await;
@@ -222,7 +228,8 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
 }
 
 async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
-    let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    let a = Host::serving("a", kind).await;
+    let b = Host::serving("b", kind).await;
     a.create(MIB);
     a.snapshot(1);
     a.ship(&b, &shipment(1, None)).await.unwrap();
@@ -253,7 +260,8 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
 #[test]
 fn a_later_epoch_ends_a_running_transfer() {
     isolated(async {
-        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(2 * MIB);
         a.snapshot(1);
         let taking_over = async |_: &mut [u8]| {

@@ -103,7 +103,8 @@ impl Host {
 
     /// Makes the volume, with so many bytes of data, and returns them.
     pub(crate) fn create(&self, length: usize) -> Vec<u8> {
-        let (draft, data) = (self.store.draft(SERVER, None, &CallContext::default()).unwrap(), noise(0, length));
+        let draft = self.store.draft(SERVER, None, &CallContext::default()).unwrap();
+        let data = noise(0, length);
         fs::write(draft.join("launch.json"), "small").unwrap();
         self.write(&draft, 0, &data);
         self.store.finish(SERVER).unwrap();
@@ -166,7 +167,8 @@ impl Host {
     }
 
     pub(crate) fn write(&self, folder: &Path, offset: usize, bytes: &[u8]) {
-        let (raw, disk) = (self.raw(folder), folder.join(DISK));
+        let raw = self.raw(folder);
+        let disk = folder.join(DISK);
         File::options()
             .create(true)
             .truncate(false)
@@ -190,7 +192,8 @@ impl Host {
         if self.store.kind() != StoreKind::Qcow2 {
             return folder.join("data");
         }
-        let (raw, disk) = (Path::new(SCRATCH).join("raw"), folder.join(DISK));
+        let raw = Path::new(SCRATCH).join("raw");
+        let disk = folder.join(DISK);
         sh(&format!(
             "rm -f {1}; [ ! -e {0} ] || qemu-img convert -f qcow2 -O raw {0} {1}",
             disk.display(),
@@ -238,7 +241,8 @@ pub(crate) async fn ship(
     fn sendable<F: Send>(future: F) -> F {
         future
     }
-    let (mut done_bytes, mut first) = (0, Some(near));
+    let mut done_bytes = 0;
+    let mut first = Some(near);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let connect = || {

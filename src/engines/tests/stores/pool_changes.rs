@@ -31,11 +31,12 @@ fn a_pool_in_a_file_grows_while_it_is_used_and_never_shrinks() {
         for (name, kind, begun) in [("a", StoreKind::Btrfs, "pool.img"), ("b", StoreKind::Zfs, "pool-2.img")]
         {
             let host = Host::new(name, kind, &PoolSite::Loop(SIZE));
-            let (data, folder) = (host.create(MIB), host.client.directory());
+            let data = host.create(MIB);
+            let folder = host.client.directory();
             let _in_use = File::open(host.volume().join("data")).unwrap();
             let pools = Pools::open(folder).unwrap();
-            let (grow, free) =
-                (|bytes| pools.grow(POOL, bytes, &CallContext::default()), || pools.space()[0].free_bytes);
+            let grow = |bytes| pools.grow(POOL, bytes, &CallContext::default());
+            let free = || pools.space()[0].free_bytes;
             let before = free();
             // As a service leaves it that is killed after the first step.
             sh(&format!("truncate -s 400M {}/pools/main/{begun}", folder.display()));
@@ -70,7 +71,8 @@ fn a_pool_in_a_file_has_no_more_room_than_its_disk() {
 }
 
 async fn a_pool_in_a_file_is_removed_only_when_it_holds_nothing(kind: StoreKind) {
-    let (site, context) = (PoolSite::Loop(SIZE), CallContext::default());
+    let site = PoolSite::Loop(SIZE);
+    let context = CallContext::default();
     let pools = make("/mnt/service", kind, &site);
     let store = pools.get(POOL).unwrap();
     store.draft(SERVER, None, &context).and_then(|_| store.finish(SERVER)).unwrap();

@@ -76,7 +76,8 @@ fn a_pool_is_refused_where_it_could_do_harm() {
 async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
     let own = PoolSite::Loop(256 << 20);
     let host = Host::new("a", kind, &own);
-    let (data, folder) = (host.create(MIB), host.client.directory().display().to_string());
+    let data = host.create(MIB);
+    let folder = host.client.directory().display().to_string();
     let make = |kind, site: &PoolSite| {
         Pools::open(host.client.directory()).unwrap().make(POOL, kind, site, &CallContext::default())
     };

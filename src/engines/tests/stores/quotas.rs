@@ -8,7 +8,8 @@ use crate::host::{Host, MIB, SERVER, shipment};
 use crate::machine::{isolated, isolated_with_zfs, noise, sh};
 
 async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
-    let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    let a = Host::serving("a", kind).await;
+    let b = Host::serving("b", kind).await;
     a.create(MIB);
     let used = a.store.quotas(&[SERVER]).unwrap()[0].used_bytes;
     a.store.set_quota(SERVER, used).unwrap();

@@ -21,7 +21,8 @@ fn mbps(rate: Rate) -> f64 {
 
 /// Two hosts, of which the first has a snapshot that is just large enough to judge.
 async fn hosts() -> (Host, Host) {
-    let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+    let a = Host::serving("a", StoreKind::Btrfs).await;
+    let b = Host::serving("b", StoreKind::Btrfs).await;
     a.create(9 * MIB);
     a.snapshot(1);
     (a, b)
@@ -48,7 +49,8 @@ async fn trickle(
     mut input: impl AsyncRead + Unpin,
     mut output: impl AsyncWrite + Unpin,
 ) -> std::io::Result<()> {
-    let (mut ticks, mut buffer) = (tokio::time::interval(Duration::from_millis(20)), vec![0; 50_000]);
+    let mut ticks = tokio::time::interval(Duration::from_millis(20));
+    let mut buffer = vec![0; 50_000];
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while let count @ 1.. = input.read(&mut buffer).await? {
         output.write_all(&buffer[..count]).await?;
@@ -64,8 +66,10 @@ fn slowed(host: &Host) -> Client {
     let listener = UnixListener::bind(client.directory().join("orders.sock")).unwrap();
     let socket = host.client.directory().join("orders.sock");
     tokio::spawn(async move {
-        let (near, far) = (listener.accept().await.unwrap().0, UnixStream::connect(socket).await.unwrap());
-        let (near, far) = (near.into_split(), far.into_split());
+        let near = listener.accept().await.unwrap().0;
+        let far = UnixStream::connect(socket).await.unwrap();
+        let near = near.into_split();
+        let far = far.into_split();
         tokio::join!(trickle(near.0, far.1), trickle(far.0, near.1))
     });
     client

@@ -24,7 +24,8 @@ fn administer(script: &str) -> String {
 }
 
 fn join(pools: &Pools, pool: &str, user: &str) {
-    let (config, keyring) = (administer("cat ceph.conf"), administer("cat all.keyring"));
+    let config = administer("cat ceph.conf");
+    let keyring = administer("cat all.keyring");
     let (access, key) = read_ceph_files(&config, &keyring, pool, Some(user)).unwrap();
     pools.make_shared(POOL, &access, &key).unwrap();
 }

@@ -111,7 +111,8 @@ proptest! {
                 _ => {}
             }
             pool.share();
-            let (capacity, promised) = (pool.capacity(), (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>());
+            let capacity = pool.capacity();
+            let promised = (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>();
             prop_assert!(promised + capacity.reserve_bytes() / 4 <= capacity.free_bytes, "{promised} of {capacity:?}");
             prop_assert!(idle <= pool.headroom(0), "the idle server lost room: {:?}", pool.claims);
             let is_within = |claim: &Claim| claim.disk_bytes.is_none() || claim.quota.limit_bytes <= claim.disk_bytes;

@@ -34,7 +34,8 @@ fn describe(folder: &Path) -> String {
 #[test]
 fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
     isolated(async {
-        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", a.volume().display()));
         sh("mkdir /mnt/outside");
@@ -74,8 +75,8 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
 #[test]
 fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
     isolated(async {
-        let (host, b) =
-            (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let host = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         host.create(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
         inside("btrfs subvolume create own; echo kept > own/file; mount -t tmpfs other own");

@@ -11,7 +11,8 @@ use crate::machine::{isolated, noise, sh};
 for_every_store_and_ceph!(copies_are_full_then_incremental, snapshots_go_back_incrementally_after_a_takeover);
 
 async fn copies_are_full_then_incremental(kind: StoreKind) {
-    let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    let a = Host::serving("a", kind).await;
+    let b = Host::serving("b", kind).await;
     let first = a.create(3 * MIB);
     a.snapshot(1);
     let full = a.ship(&b, &shipment(1, None)).await.unwrap();
@@ -46,7 +47,8 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
 }
 
 async fn snapshots_go_back_incrementally_after_a_takeover(kind: StoreKind) {
-    let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
+    let a = Host::serving("a", kind).await;
+    let b = Host::serving("b", kind).await;
     a.create(3 * MIB);
     a.snapshot(1);
     let abandoned = a.change(0, &noise(2, 4_096), 2);
@@ -77,7 +79,8 @@ async fn snapshots_go_back_incrementally_after_a_takeover(kind: StoreKind) {
 #[test]
 fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
     isolated(async {
-        let (a, b) = (Host::serving("a", StoreKind::Btrfs).await, Host::serving("b", StoreKind::Btrfs).await);
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        let b = Host::serving("b", StoreKind::Btrfs).await;
         let c = Host::serving("c", StoreKind::Qcow2).await;
         a.create(16 * MIB);
         a.snapshot(1);
@@ -92,7 +95,8 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         refused(&c, good(), ProblemCode::Invalid, "which is of qcow2").await;
 
         let (near, far) = connection().await;
-        let (unwanted, wanted) = (Problem::new(ProblemCode::Invalid, "not in the log"), good());
+        let unwanted = Problem::new(ProblemCode::Invalid, "not in the log");
+        let wanted = good();
         let receiving = streams::receive(&b.client, far, |_| async { Err(unwanted.clone()) });
         let (sent, _) = tokio::join!(streams::send(&a.client, near, &wanted, |_| {}), receiving);
         assert_eq!(sent, Err(unwanted));

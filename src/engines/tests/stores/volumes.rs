@@ -12,7 +12,8 @@ const CLONE: ServerId = ServerId::new([0xc1; 16]);
 for_every_store_and_ceph!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
 
 async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
-    let (host, work) = (Host::new("a", kind, &PoolSite::Loop(256 << 20)), CallContext::default());
+    let host = Host::new("a", kind, &PoolSite::Loop(256 << 20));
+    let work = CallContext::default();
     let draft = host.store.draft(SERVER, None, &work).unwrap();
     std::fs::write(draft.join("half"), "made").unwrap();
     assert_eq!(host.store.volume(SERVER), Ok(None));
@@ -59,7 +60,8 @@ async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
         host.snapshot(first);
         host.store.wipe(SERVER).unwrap();
         assert_eq!(host.points(), [first, first + 1, first + 2]);
-        let (clone, volume) = (host.restore(CLONE, first), host.restore(SERVER, first + 1));
+        let clone = host.restore(CLONE, first);
+        let volume = host.restore(SERVER, first + 1);
         for step in order {
             host.assert_holds(first + step, &data[usize::from(step)]);
             for _ in 0..2 {

@@ -30,7 +30,8 @@ fn used_mib(host: &Host) -> usize {
 /// A run of a tool that takes recursive snapshots and keeps only its newest. Its earlier ones must
 /// all be there.
 fn run_tool(host: &Host, round: u16, earlier: &mut usize) {
-    let (root, last) = (root_of(host), format!("hourly-{}", round - 1));
+    let root = root_of(host);
+    let last = format!("hourly-{}", round - 1);
     assert_eq!(named(host, &last).lines().count(), *earlier, "the snapshots {last}");
     sh(&format!("zfs snapshot -r {root}@hourly-{round}"));
     if 0 < *earlier {
@@ -42,8 +43,10 @@ fn run_tool(host: &Host, round: u16, earlier: &mut usize) {
 #[test]
 fn a_snapshot_tool_on_the_target_keeps_its_snapshots_and_no_dropped_point() {
     isolated_with_zfs(async {
-        let (a, b) = (Host::serving("a", StoreKind::Zfs).await, Host::serving("b", StoreKind::Zfs).await);
-        let (mut data, mut snapshots) = (a.create(2 * MIB), 0);
+        let a = Host::serving("a", StoreKind::Zfs).await;
+        let b = Host::serving("b", StoreKind::Zfs).await;
+        let mut data = a.create(2 * MIB);
+        let mut snapshots = 0;
         for round in 1..=4 {
             data = a.change(0, &noise(round.into(), 2 * MIB), round);
             let base = Some(round - 1).filter(|base| 0 < *base);
@@ -67,7 +70,8 @@ fn a_snapshot_tool_on_the_target_keeps_its_snapshots_and_no_dropped_point() {
 #[test]
 fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
     isolated_with_zfs(async {
-        let (a, b) = (Host::serving("a", StoreKind::Zfs).await, Host::serving("b", StoreKind::Zfs).await);
+        let a = Host::serving("a", StoreKind::Zfs).await;
+        let b = Host::serving("b", StoreKind::Zfs).await;
         a.create(MIB);
         a.snapshot(1);
         a.ship(&b, &shipment(1, None)).await.unwrap();
@@ -81,7 +85,8 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
         a.assert_holds(2, &data);
         a.drop_point(1).await;
         a.drop_point(2).await;
-        let (theirs, copy) = (named(&a, "gone-fishing"), format!("{}/{SERVER}/restored", root_of(&a)));
+        let theirs = named(&a, "gone-fishing");
+        let copy = format!("{}/{SERVER}/restored", root_of(&a));
         let read =
             format!("zfs clone -o mountpoint=/mnt/restored {theirs} {copy}; head -c 5 /mnt/restored/data");
         assert_eq!(sh(&read), "later");
@@ -96,7 +101,8 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
         host.create(MIB);
         (1..=4).for_each(|number| host.snapshot(number));
-        let (held, clone) = (named(&host, point(1)), format!("{}/theirs", root_of(&host)));
+        let held = named(&host, point(1));
+        let clone = format!("{}/theirs", root_of(&host));
         sh(&format!(
             "zfs hold backup {held}; zfs clone -o mountpoint=none {} {clone}",
             named(&host, point(2))
@@ -173,7 +179,8 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
         assert!(problem.detail.ends_with("run `zfs load-key tank/safe`"), "{problem}");
         sh("zfs load-key tank/safe");
 
-        let (a, mut b) = (Host::serving("a", StoreKind::Zfs).await, Host::new("b", StoreKind::Zfs, &site));
+        let a = Host::serving("a", StoreKind::Zfs).await;
+        let mut b = Host::new("b", StoreKind::Zfs, &site);
         b.start(&[]).await;
         a.create(MIB);
         a.snapshot(1);
@@ -199,7 +206,8 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
     isolated_with_openzfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
         host.create(MIB);
-        let (zpool, volume) = (sh("zpool list -Ho name"), host.volume());
+        let zpool = sh("zpool list -Ho name");
+        let volume = host.volume();
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
         let _fails_once_the_zpool_is_suspended = std::fs::write(volume.join("more"), noise(1, 4 * MIB));
         let problem = host.store.snapshot(SERVER, point(1), None, &CallContext::default()).unwrap_err();
@@ -219,8 +227,10 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
 #[test]
 fn a_clone_of_an_image_is_copied_without_taking_the_image_away() {
     isolated_with_zfs(async {
-        let (a, b) = (Host::serving("a", StoreKind::Zfs).await, Host::serving("b", StoreKind::Zfs).await);
-        let ((image, image_point), context) = (ImageId::new([200; 16]).snapshot(), CallContext::default());
+        let a = Host::serving("a", StoreKind::Zfs).await;
+        let b = Host::serving("b", StoreKind::Zfs).await;
+        let (image, image_point) = ImageId::new([200; 16]).snapshot();
+        let context = CallContext::default();
         let draft = a.store.draft(image, None, &context).unwrap();
         std::fs::write(draft.join("launch.json"), "small").unwrap();
         a.write(&draft, 0, &noise(1, MIB));

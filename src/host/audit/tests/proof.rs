@@ -40,7 +40,9 @@ fn a_changed_byte_is_detected() {
         changed[at] ^= 1;
         assert!(verify(changed.as_slice(), &witness::is_signed).is_err(), "byte {at}");
     }
-    let (at, other, mut forged) = (record_at(&lines, 7), proof_of("adb"), lines);
+    let at = record_at(&lines, 7);
+    let other = proof_of("adb");
+    let mut forged = lines;
     forged[at] = other[at].clone();
     refused(&signed(forged.clone(), OWN), "does not say what its events say");
     forged[at - 1] = other[at - 1].clone();
@@ -86,7 +88,8 @@ fn a_cut_tail_is_detected() {
 
 #[test]
 fn a_forged_anchor_is_detected() {
-    let (lines, other) = (proof_of("ada"), proof_of("adb"));
+    let lines = proof_of("ada");
+    let other = proof_of("adb");
     let witness = lines.iter().position(|line| is_a(line, "witness")).unwrap();
     let seal = chapter::seals(&disk(), Path::new(DATA)).unwrap().remove(0);
     let sign = |seal: &Seal| {
@@ -102,7 +105,8 @@ fn a_forged_anchor_is_detected() {
     forged[witness] = sign(&seal);
     refused(&signed(forged, OWN), "no host has announced");
 
-    let (seal, mut forged) = (Seal { first_accepted: Timestamp::ZERO, ..seal }, lines.clone());
+    let seal = Seal { first_accepted: Timestamp::ZERO, ..seal };
+    let mut forged = lines.clone();
     let line = |seal: &Seal| {
         text(&Line::Seal { chapter: seal.chapter.get(), hash: hex(&seal.hash()), bytes: hex(&seal.encode()) })
     };
@@ -146,7 +150,8 @@ fn parts_of_chapters_are_read_in_any_order() {
     let view = log::LogView::open(&disk, Path::new(DATA)).unwrap();
     let log = StoredLog::written(&disk, Path::new(DATA), &view).unwrap();
     for index in [1, 3, 9, 7, 11, 5, 3, 3] {
-        let (first, seal) = (LogIndex::new(index), log.seals().get(index as usize / 6));
+        let first = LogIndex::new(index);
+        let seal = log.seals().get(index as usize / 6);
         let read = log.read(&Span { first, last: first.next(), seal }).unwrap();
         assert_eq!(read.iter().map(|(index, _)| *index).collect::<Vec<_>>(), [first]);
     }
@@ -195,7 +200,8 @@ fn proof_of(name: &str) -> Vec<String> {
 }
 
 fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
-    let (view, mut file) = (log::LogView::open(disk, Path::new(DATA)).unwrap(), Vec::new());
+    let view = log::LogView::open(disk, Path::new(DATA)).unwrap();
+    let mut file = Vec::new();
     let log = StoredLog::written(disk, Path::new(DATA), &view).unwrap();
     prove(&log, &LogSummary::of(&log).unwrap(), query, &mut file).unwrap();
     String::from_utf8(file).unwrap().lines().map(str::to_owned).collect()
@@ -206,7 +212,8 @@ fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     lines.truncate(lines.len() - 2);
     let mut digest = LineDigest::new();
     lines.iter().for_each(|line| digest.push(line));
-    let (hash, key) = (digest.hash(), WitnessKey::from_seed(&[seed; 32]).unwrap());
+    let hash = digest.hash();
+    let key = WitnessKey::from_seed(&[seed; 32]).unwrap();
     let (key, signature) = (Some(hex(&key.public())), Some(hex(&key.sign(&hash))));
     let events = lines.iter().filter(|line| is_a(line, "event")).count() as u64;
     lines.extend(

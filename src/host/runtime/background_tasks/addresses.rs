@@ -33,7 +33,8 @@ impl BackgroundTask for AddressReporter {
     const NAME: &'static str = "addresses";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (next, now) = (Next::After(POLL_INTERVAL), self.host.clocks.now().monotonic);
+        let next = Next::After(POLL_INTERVAL);
+        let now = self.host.clocks.now().monotonic;
         // The task `member_list` tells of a machine whose addresses cannot be listed.
         let report = self.present().ok().and_then(|present| self.report(&present, now));
         let is_new = |new: &HostRenumbered| {
@@ -55,14 +56,17 @@ impl AddressReporter {
 
     /// The machine's addresses, without those that it has for the networks of servers.
     fn present(&self) -> std::io::Result<BTreeSet<IpAddr>> {
-        let (devices, tunnelled) = (devices()?, tunnelled_bridges()?);
+        let devices = devices()?;
+        let tunnelled = tunnelled_bridges()?;
         let own = devices.into_iter().filter(|device| !tunnelled.contains(&device.name));
         let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
         Ok(own.flat_map(|device| device.addresses).filter(|address| !gateways.contains(address)).collect())
     }
 
     fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
-        let (host, views, main) = (self.host.identity.host, self.host.views(), self.own.address);
+        let host = self.host.identity.host;
+        let views = self.host.views();
+        let main = self.own.address;
         let row = views.hosts.get(host)?;
         // An address may lie on the loopback device, which the list leaves out.
         let is_here = |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
@@ -81,7 +85,8 @@ impl AddressReporter {
                 .copied(),
         );
         let is_due = has_moved || addresses != row.addresses.iter().copied().collect();
-        let (addresses, peer) = (addresses.into_iter().collect(), has_moved.then_some(main));
+        let addresses = addresses.into_iter().collect();
+        let peer = has_moved.then_some(main);
         is_due.then_some(HostRenumbered { host, addresses, peer, changed: Vec::new() })
     }
 }

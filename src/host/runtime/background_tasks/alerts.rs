@@ -48,7 +48,8 @@ impl BackgroundTask for AlertTask {
     const NAME: &'static str = "alerts";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (this, cluster) = (self.host.identity.host, self.host.cluster());
+        let this = self.host.identity.host;
+        let cluster = self.host.cluster();
         let own = [
             (AlertKind::Clock, self.clock()),
             (AlertKind::Secrets, self.secrets.exposed().map(without_remedy)),
@@ -76,7 +77,8 @@ impl AlertTask {
         let times = Times { log: self.host.views().last_accepted_at(), clock: self.host.clocks.system() };
         times.is_log_ahead().then(|| {
             let minutes = times.log.since(times.clock).as_secs() / 60;
-            let (hours, minutes) = (minutes / 60, minutes % 60);
+            let hours = minutes / 60;
+            let minutes = minutes % 60;
 let remedy = "Set the clocks of all hosts, and restart a host that started with a wrong one; the log then \
                           runs at half speed until they agree";
 (format!("the log is {hours} h {minutes} min ahead of the system's clock, and so are the times that it shows"), remedy.to_owned())
@@ -97,7 +99,8 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 
     /// Traffic that is not protected. A system may report to any host of the cluster.
     fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<AlertText>); 4] {
-        let (now, (_, policy)) = (self.host.clocks.now(), self.sensors.policy());
+        let now = self.host.clocks.now();
+        let (_, policy) = self.sensors.policy();
         let listen = self.reports.filter(|address| has_address(*address));
         let others =
             cluster.hosts.iter().filter(|host| host.id != cluster.this && host.unknown_since.is_none());

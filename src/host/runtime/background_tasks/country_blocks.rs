@@ -60,11 +60,13 @@ impl BackgroundTask for CountryBlocks {
     const PAUSE: Duration = Duration::from_millis(200);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (inputs, now) = (self.lookup.inputs(), self.lookup.host.clocks.now().monotonic);
+        let inputs = self.lookup.inputs();
+        let now = self.lookup.host.clocks.now().monotonic;
         let next = Next::OnLogOrAfter(COUNT_INTERVAL);
         let is_new = inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
         if is_new {
-            let (lookup, firewall_handle) = (Arc::clone(&self.lookup), self.firewall_handle.clone());
+            let lookup = Arc::clone(&self.lookup);
+            let firewall_handle = self.firewall_handle.clone();
             let protection = inputs.protection.clone();
             let moved = tokio::task::spawn_blocking(move || firewall_handle.countries(lookup.networks(&protection)));
             if moved.await.is_err() {
@@ -75,7 +77,9 @@ impl BackgroundTask for CountryBlocks {
         let database = inputs.database.filter(|_| !named.is_empty());
         let wanted = (named, database);
         if wanted != self.of_customers {
-            let (lookup, firewall_handle, named) = (Arc::clone(&self.lookup), self.firewall_handle.clone(), wanted.0.clone());
+            let lookup = Arc::clone(&self.lookup);
+            let firewall_handle = self.firewall_handle.clone();
+            let named = wanted.0.clone();
             let moved =
                 tokio::task::spawn_blocking(move || firewall_handle.customer_countries(lookup.networks_of(named)));
             if moved.await.is_err() {
@@ -95,7 +99,8 @@ impl BackgroundTask for CountryBlocks {
 
 impl Lookup {
     fn count(&self) {
-        let (state, now) = (&self.host.state, self.host.clocks.now().wall);
+        let state = &self.host.state;
+        let now = self.host.clocks.now().wall;
         state.registered_from.send_replace(state.registered.by_country(&self.geo, now));
     }
 

@@ -113,7 +113,8 @@ impl BackgroundTask for FeedDownloadTask {
 
 impl FeedDownloadTask {
     pub(crate) fn new(host: Arc<HostHandle>, files: Arc<SharedFiles>, vault: Vault, config: &Config) -> Self {
-        let (outside, keys) = (config.outside.clone(), config.feed_keys.clone());
+        let outside = config.outside.clone();
+        let keys = config.feed_keys.clone();
         Self { host, files, vault, outside, keys, tried: BTreeMap::new(), leader_since: None }
     }
 
@@ -144,7 +145,8 @@ impl FeedDownloadTask {
             return Err(provider::with_wait("the server was not asked", until));
         }
         let fresh = || Download { url: url.to_owned(), pages: Pages::default(), count: 0, goes_on: None };
-        let (mut download, began) = (tried.begun.take().unwrap_or_else(fresh), self.now());
+        let mut download = tried.begun.take().unwrap_or_else(fresh);
+        let began = self.now();
         let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| BETWEEN_ROWS);
         for _ in 0..PAGES_IN_A_ROW {
             let came =
@@ -194,7 +196,8 @@ impl FeedDownloadTask {
         let url = match self.key(url) {
             Some(key) => url.replace(provider::KEY, &key),
             None if url.contains(provider::KEY) => {
-                let (server, host) = (provider::server(url).unwrap_or_default(), self.host.identity.host);
+                let server = provider::server(url).unwrap_or_default();
+                let host = self.host.identity.host;
                 return Err(format!(
                     "host {host} has no key for {server}; add it to outside.feed_keys on every host, restart \
                      them, and refresh the feed"
@@ -232,7 +235,9 @@ impl FeedDownloadTask {
         mut download: Download,
         bytes: Vec<u8>,
     ) -> Result<(Download, Option<String>), String> {
-        let (exempt, now, key) = (self.exempt_networks(), self.now(), self.key(&download.url));
+        let exempt = self.exempt_networks();
+        let now = self.now();
+        let key = self.key(&download.url);
         let reading =
             tokio::task::spawn_blocking(move || (download.pages.add(&bytes, &exempt, now), download));
         let (summary, mut download) = reading.await.map_err(|_| "it cannot be read".to_owned())?;
@@ -243,7 +248,8 @@ impl FeedDownloadTask {
         download.count += 1;
         let next = summary.next_page.and_then(|id| provider::next_page(&download.url, &id));
         if next.is_none() {
-            let (pages, left_out) = (download.count, download.pages.first_left_out());
+            let pages = download.count;
+            let left_out = download.pages.first_left_out();
             tracing::info!(
                 feed = name.visible(),
                 form = summary.form,

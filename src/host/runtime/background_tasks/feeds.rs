@@ -54,7 +54,8 @@ impl BackgroundTask for FeedTask {
             return BackgroundTaskOutcome::ok(next);
         }
         *self.host.state.feeds.write().unwrap_or_else(PoisonError::into_inner) = loaded.clone();
-        let (firewall, feeds) = (self.firewall.clone(), loaded.len());
+        let firewall = self.firewall.clone();
+        let feeds = loaded.len();
         let blocked = tokio::task::spawn_blocking(move || apply(&loaded, quorum, &firewall)).await;
         let Ok(Blocked { v4, v6 }) = blocked else {
             return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot combine the feeds".to_owned());

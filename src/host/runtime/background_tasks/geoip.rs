@@ -144,7 +144,8 @@ impl ChosenDatabase {
     }
 
     fn take(&self, database: Database) {
-        let (digest, built_at) = (database.file.digest, database.countries.built_at());
+        let digest = database.file.digest;
+        let built_at = database.countries.built_at();
         tracing::info!(%digest, %built_at, "GeoIP database loaded");
         self.geo.take(database);
         self.host.wake_background_tasks();
@@ -180,7 +181,8 @@ impl DatabaseValidator {
                 self.fetch(now).await.map_err(|error| refusal("not_fetched", None, error.to_string()))?
             }
         };
-        let (geo, files) = (self.geo.clone(), Arc::clone(&self.files));
+        let geo = self.geo.clone();
+        let files = Arc::clone(&self.files);
         let examined = tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, doubts, now)).await;
         examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
     }

@@ -60,7 +60,8 @@ impl BackgroundTask for StatusReporter {
 impl StatusReporter {
     fn status(&self) -> Input {
         let Report { state: mode, detail: reason, provisional, switch } = self.firewall.report();
-        let (shared, now) = (&self.host.state, self.host.clocks.now().wall);
+        let shared = &self.host.state;
+        let now = self.host.clocks.now().wall;
         let status = HostStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             kernel: self.kernel.clone(),

@@ -23,7 +23,8 @@ impl BackgroundTask for LogMaintenance {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let state = &self.host.state;
         let troubles = state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
-        let (text, next) = (Vec::from_iter(troubles.values().cloned()).join("; "), Next::After(POLL_INTERVAL));
+        let text = Vec::from_iter(troubles.values().cloned()).join("; ");
+        let next = Next::After(POLL_INTERVAL);
         let progress =
             Some(state.awaited_chapters.load(Ordering::Relaxed)).filter(|count| *count != 0).map(|count| {
                 format!("fetches {count} old chapters of the log, and cannot show their time until then")

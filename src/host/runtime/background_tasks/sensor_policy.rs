@@ -93,7 +93,8 @@ impl BackgroundTask for SensorPolicy {
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.network_hints));
         let policy = Policy { local_networks: self.local_networks(), customers: self.passes.0.clone(), ..policy };
-        let ((known_sources, no_partners), protected) = (self.known_sources.known(), self.protected.clone());
+        let (known_sources, no_partners) = self.known_sources.known();
+        let protected = self.protected.clone();
         let guests = self.guests();
         let allowlist = {
             let views = self.host.views();

@@ -114,7 +114,8 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     tcp.set_nodelay(true)?;
     let began = Instant::now();
     let mut stream = connector.connect(config.server.clone(), tcp).await.context("set up TLS 1.3")?;
-    let (duration, mut ignored) = (began.elapsed() + REFUSES_WITHIN, io::sink());
+    let duration = began.elapsed() + REFUSES_WITHIN;
+    let mut ignored = io::sink();
     stream.write_all(batch.as_bytes()).await?;
     stream.flush().await?;
     if let Ok(ended) = timeout(duration, io::copy(&mut stream, &mut ignored)).await {

@@ -24,7 +24,8 @@ impl BackgroundTask for VersionReporter {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let [version, kernel] =
             [env!("CARGO_PKG_VERSION"), &self.kernel].map(|text| Text::new(text.as_bytes()));
-        let (host, own) = (self.host.identity.host, (version, kernel));
+        let host = self.host.identity.host;
+        let own = (version, kernel);
         let is_due = {
             let views = self.host.views();
             views.hosts.get(host).is_some()

@@ -235,7 +235,8 @@ async fn send_engine_request(
     if let (EngineRequest::Start(epoch_token, _), true) =
         (&engine_request, planned.is_restart && engines.host.leader().is_some())
     {
-        let (server, generation) = (epoch_token.server, planned.generation);
+        let server = epoch_token.server;
+        let generation = planned.generation;
         drop(engines.report(Report::Condition { server, generation, condition: Condition::Stopped(None) }).await);
     }
     hide_resets(engines, planned, &engine_request).await;

@@ -48,7 +48,8 @@ impl AloneTask {
 
     /// The request that brings the list up to date, and what the service has afterwards.
     fn request(&self) -> Option<(AloneRequest, Option<List>)> {
-        let (this, heard) = (self.engines.local_host_id(), self.engines.hosts_heard_within(HEARD_WITHIN).0);
+        let this = self.engines.local_host_id();
+        let heard = self.engines.hosts_heard_within(HEARD_WITHIN).0;
         let compute = &self.engines.host.views().compute;
         compute.host(this)?;
         let is_settled = |startable: &&Startable| alone::report(compute, this, startable).is_none();

@@ -131,7 +131,8 @@ impl BackgroundTask for ScheduleTask {
     const PAUSE: Duration = Duration::from_millis(5);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (now, second) = (self.engines.host.clocks.now(), Duration::from_secs(1));
+        let now = self.engines.host.clocks.now();
+        let second = Duration::from_secs(1);
         let (revision, may_be_due) = {
             let compute = &self.engines.host.views().compute;
             // Most entries of the log are about attacks, and need no look at the jobs.

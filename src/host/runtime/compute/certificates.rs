@@ -50,7 +50,8 @@ impl EngineHost {
         input: Vec<u8>,
     ) -> anyhow::Result<(u8, String)> {
         let running = async {
-            let (mut session, mut output) = (self.open_session_at(host, request).await?, Vec::new());
+            let mut session = self.open_session_at(host, request).await?;
+            let mut output = Vec::new();
             for frame in (!input.is_empty()).then_some([Frame::Data(input), Frame::End]).into_iter().flatten()
             {
                 let _its_last_frame_says_why = session.input.send(frame).await;

@@ -46,7 +46,8 @@ mod tests {
 
     #[test]
     fn customers_leave_sessions_in_each_server_and_on_the_host() {
-        let (sessions, mut held) = (CustomerSessions::default(), Vec::new());
+        let sessions = CustomerSessions::default();
+        let mut held = Vec::new();
         let mut fill = |server: u8, customer: &str| {
             let before = held.len();
             let admit = || sessions.admit(ServerId::new([server; 16]), customer.to_owned()).ok();

@@ -273,7 +273,8 @@ impl EngineHost {
     /// Receives a snapshot from another host, but only if a running task in the log expects exactly
     /// this transfer.
     async fn receive_snapshot(&self, from: HostId, stream: BufReader<RawStream>) {
-        let (engines, host) = (self, &self.host);
+        let engines = self;
+        let host = &self.host;
         let admit = |offered: &TransferRequest| {
             let offered = offered.clone();
             async move {

@@ -36,7 +36,8 @@ impl BackgroundTask for IsolationTask {
     const PAUSE: Duration = Duration::from_millis(250);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (next, host) = (Next::OnLogOrAfter(POLL_INTERVAL), Arc::clone(&self.engines.host));
+        let next = Next::OnLogOrAfter(POLL_INTERVAL);
+        let host = Arc::clone(&self.engines.host);
         let (revision, has_service) = {
             let compute = &host.views().compute;
             (compute.revision(), compute.capabilities_of(host.identity.host).is_ok())
@@ -147,7 +148,8 @@ impl IsolationTask {
     }
 
     fn wanted(&self) -> Isolation {
-        let (host, (peer_port, console_port)) = (&self.engines.host, self.engines.own_ports);
+        let host = &self.engines.host;
+        let (peer_port, console_port) = self.engines.own_ports;
         let peers = host.peers();
         let cluster = ClusterPorts {
             addresses: host
@@ -167,7 +169,8 @@ impl IsolationTask {
 
     /// The servers of this host for which the log should get another list of filtered packets.
     fn new_findings(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(ServerId, Vec<Filtered>)> {
-        let (host, now) = (&self.engines.host, self.engines.host.clocks.now().wall);
+        let host = &self.engines.host;
+        let now = self.engines.host.clocks.now().wall;
         let compute = &host.views().compute;
         let own = compute.servers().filter(|server| server.place.host == host.identity.host);
         let packets_of = |server: ServerId| {

@@ -109,7 +109,8 @@ impl EngineHost {
     /// Waits until the other hosts know of this stop. They may lose their majority with it, and the
     /// entry frees their servers from leases. Hosts that stop at the same time get their turn, too.
     async fn await_other_hosts(&self) {
-        let (this, known) = (self.local_host_id(), *self.host.state.applied.borrow());
+        let this = self.local_host_id();
+        let known = *self.host.state.applied.borrow();
         let is_behind = |other: &HostOverview| {
             other.host != this && other.unknown_since.is_none() && other.applied < known
         };

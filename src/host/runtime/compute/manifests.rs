@@ -41,7 +41,9 @@ impl ManifestTask {
 
     /// What the pools should hold, and the manifests that they lack for it.
     fn plan(&self, manifests: Manifests<'_>) -> (Written, Vec<(String, Manifest)>) {
-        let (host, mut wanted, mut lacking) = (self.engines.local_host_id(), Written::default(), Vec::new());
+        let host = self.engines.local_host_id();
+        let mut wanted = Written::default();
+        let mut lacking = Vec::new();
         let mut is_new = |point, pool: &String| {
             let key = (point, pool.clone());
             !self.written.points.contains(&key) & wanted.points.insert(key)
@@ -71,10 +73,13 @@ impl BackgroundTask for ManifestTask {
     const PAUSE: Duration = Duration::from_millis(100);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (host, next) = (&self.engines.host, Next::OnLogOrAfter(REPEAT_INTERVAL));
+        let host = &self.engines.host;
+        let next = Next::OnLogOrAfter(REPEAT_INTERVAL);
         let now = host.clocks.now().monotonic;
         if self.begun_at + REPEAT_INTERVAL <= now {
-            (self.written, self.revision, self.begun_at) = (Written::default(), None, now);
+            self.written = Written::default();
+            self.revision = None;
+            self.begun_at = now;
         }
         let (revision, (wanted, lacking)) = {
             let compute = &host.views().compute;
@@ -92,7 +97,8 @@ impl BackgroundTask for ManifestTask {
         if let Some(problem) = failure {
             return BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), problem.detail);
         }
-        (self.written, self.revision) = (wanted, Some(revision));
+        self.written = wanted;
+        self.revision = Some(revision);
         BackgroundTaskOutcome::ok(next)
     }
 }

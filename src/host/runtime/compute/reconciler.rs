@@ -125,7 +125,8 @@ impl BackgroundTask for ReconcilerTask {
 
 impl ReconcilerTask {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
-        let (applied, results) = (engines.host.state.applied.subscribe(), engines.results.subscribe());
+        let applied = engines.host.state.applied.subscribe();
+        let results = engines.results.subscribe();
         Self { engines, running: BTreeMap::new(), applied, results }
     }
 

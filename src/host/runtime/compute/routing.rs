@@ -61,7 +61,9 @@ impl RoutingTask {
     /// The routing, if it has changed or the service is to be asked again.
     fn due(&mut self) -> Option<Routing> {
         let host = &self.engines.host;
-        let (this, now, peers) = (host.identity.host, host.clocks.now(), host.peers());
+        let this = host.identity.host;
+        let now = host.clocks.now();
+        let peers = host.peers();
         let own = host.address_of(this).map(|address| (this, address.ip()));
         let views = host.views();
         views.compute.capabilities_of(this).ok()?;

@@ -164,8 +164,8 @@ fn connect_channels(
     interrupted: Problem,
     permit: Option<SessionPermit>,
 ) -> GuestSession {
-    let ((input, mut inputs), (outputs, output)) =
-        (mpsc::channel(QUEUED_FRAMES), mpsc::channel(QUEUED_FRAMES));
+    let (input, mut inputs) = mpsc::channel(QUEUED_FRAMES);
+    let (outputs, output) = mpsc::channel(QUEUED_FRAMES);
     let (mut reader, mut writer) = tokio::io::split(connection);
     tokio::spawn(async move {
         let _permit = permit;
@@ -198,8 +198,8 @@ fn connect_channels(
 
 /// Copies bytes between another host and the service. `socket` is the connection to that host.
 async fn relay(peer: BufReader<RawStream>, mut service: UnixStream, socket: &Socket) -> io::Result<()> {
-    let ((mut from_peer, mut to_peer), (mut from_service, mut to_service)) =
-        (tokio::io::split(peer), service.split());
+    let (mut from_peer, mut to_peer) = tokio::io::split(peer);
+    let (mut from_service, mut to_service) = service.split();
     let input = async {
         if tokio::io::copy(&mut from_peer, &mut to_service).await.is_err() {
             // The service reads no more, but its last frame must still reach the other host.

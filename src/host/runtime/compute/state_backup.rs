@@ -48,7 +48,8 @@ impl StateBackupTask {
     }
 
     async fn collect(&self) -> anyhow::Result<Vec<u8>> {
-        let (host, files) = (Arc::clone(&self.engines.host), Arc::clone(&self.files));
+        let host = Arc::clone(&self.engines.host);
+        let files = Arc::clone(&self.files);
         // A host that is cut off would put an old state in front of a newer one.
         host.confirm().await.context("the cluster has no leader now")?;
         let wanted = {
@@ -90,7 +91,8 @@ impl StateBackupTask {
 
     async fn back_up(&self, datasets: &[String]) -> anyhow::Result<()> {
         let before = Vec::from_iter(datasets.iter().map(|dataset| self.tidied_at(dataset)));
-        let (bytes, mut result) = (self.collect().await?, Ok(()));
+        let bytes = self.collect().await?;
+        let mut result = Ok(());
         for (dataset, tidied_at) in datasets.iter().zip(before) {
             let silent = || Problem::new(ProblemCode::CopyTimeout, "no answer in an hour");
             let mut stored =

@@ -54,7 +54,8 @@ impl EngineHost {
     /// The log cannot tell whether a command had begun when its host's process ended. So only the
     /// process that has seen the last wait of an update end runs its command, and only once.
     pub(super) fn allow_command(&self, task: TaskId) {
-        let (views, mut due) = (self.host.views(), lock(&self.due_commands));
+        let views = self.host.views();
+        let mut due = lock(&self.due_commands);
         due.retain(|id| views.compute.task(*id).is_some_and(|task| task.end.is_none()));
         due.insert(task);
     }
@@ -89,8 +90,9 @@ impl EngineHost {
         let words = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
         let answers = self.note_reply_before_update(task, self.check_health(update.server, update.probe.clone()).await);
-        let (before, mut output, mut silent_at) =
-            (serving(answers, &self.summary_of(&update)), Vec::new(), None);
+        let before = serving(answers, &self.summary_of(&update));
+        let mut output = Vec::new();
+        let mut silent_at = None;
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
         // The service refuses this for a machine, whose files it cannot see.
         let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.server)).await;
@@ -154,7 +156,8 @@ impl EngineHost {
     pub(super) async fn await_service(&self, task: TaskId) -> Result<Output, Problem> {
         let update = self.update(task)?;
         let run = update.run.as_ref().ok_or_else(|| failed("the command has not ended"))?;
-        let (mut wait, began) = (Wait::new(run, update.boot_limit), self.host.clocks.now().monotonic);
+        let mut wait = Wait::new(run, update.boot_limit);
+        let began = self.host.clocks.now().monotonic;
         loop {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.check_health(update.server, update.probe.clone()).await;

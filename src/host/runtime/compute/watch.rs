@@ -61,7 +61,8 @@ impl WatchTask {
     }
 
     fn due_orders(&mut self) -> Option<Orders> {
-        let (unheard, now) = (self.engines.hosts_heard_within(SUSPECT_AFTER).1, since_boot());
+        let unheard = self.engines.hosts_heard_within(SUSPECT_AFTER).1;
+        let now = since_boot();
         let compute = &self.engines.host.views().compute;
         compute.host(self.engines.local_host_id())?;
         let (last, sent_at, _) = &self.sent;

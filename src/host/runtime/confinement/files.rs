@@ -41,7 +41,8 @@ pub(crate) enum Files {
 /// Restricts the calling thread, and the threads and programs that it starts.
 pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
     let paths = |paths: &[&str]| paths.iter().map(PathBuf::from).collect::<Vec<_>>();
-    let (read, write) = (AccessFs::ReadFile | AccessFs::ReadDir, AccessFs::from_write(VERSION));
+    let read = AccessFs::ReadFile | AccessFs::ReadDir;
+    let write = AccessFs::from_write(VERSION);
     let (handled, rules): (BitFlags<AccessFs>, _) = match files {
         Files::All => return Ok(SandboxState::Unused),
         Files::None => (AccessFs::from_all(VERSION), Vec::new()),
@@ -82,13 +83,15 @@ mod tests {
     #[test]
     fn each_set_of_rules_allows_its_files_and_no_others() {
         let root = std::env::temp_dir().join(format!("palisade-files-{}", std::process::id()));
-        let (own, other) = (root.join("own"), root.join("other"));
+        let own = root.join("own");
+        let other = root.join("other");
         fs::create_dir_all(&own).unwrap();
         fs::write(&other, "a key").unwrap();
         let check = |files: Files, expected: [bool; 4]| {
             let tried = || {
                 let guard = restrict(&files).unwrap();
-                let (read, runs) = (fs::read(&other), Command::new("/bin/true").status());
+                let read = fs::read(&other);
+                let runs = Command::new("/bin/true").status();
                 let [inside, outside] = [own.join("new"), other.clone()].map(|path| fs::write(path, "a"));
                 (guard, [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()])
             };

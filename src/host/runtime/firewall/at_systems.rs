@@ -93,7 +93,8 @@ impl BlocksAtSystems {
         if before == after {
             return Vec::new();
         }
-        let (system, kept) = (at.system, after.as_ref().map_or(&[][..], |held| &held.phones));
+        let system = at.system;
+        let kept = after.as_ref().map_or(&[][..], |held| &held.phones);
         let ended =
             before.iter().flat_map(|held| &held.phones).filter(|phone| kept.binary_search(phone).is_err());
         let mut changes = Vec::from_iter(ended.map(|&phone| Change::EndSparing { phone, system }));
@@ -135,7 +136,8 @@ mod tests {
     #[test]
     fn the_phones_of_both_lists_are_spared_for_as_long_as_the_block_lasts() {
         let mut blocks = BlocksAtSystems::default();
-        let (system, phone) = (AT.system, |port| SocketAddr::new(AT.source, port));
+        let system = AT.system;
+        let phone = |port| SocketAddr::new(AT.source, port);
         let spare = |port, lasts| Change::Spare { phone: phone(port), system, lasts };
         let end = |port| Change::EndSparing { phone: phone(port), system };
         let block = |lasts| Change::BlockAtSystem { at: AT, lasts };

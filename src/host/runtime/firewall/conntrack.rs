@@ -36,7 +36,8 @@ pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked
 }
 
 fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
-    let (mut pause, mut worker) = (BATCH_WINDOW, None);
+    let mut pause = BATCH_WINDOW;
+    let mut worker = None;
     loop {
         let next = blocked.recv_timeout(IDLE).or_else(|_| {
             worker = None;

@@ -184,9 +184,11 @@ mod tests {
 
     #[test]
     fn a_sensor_skips_exactly_the_blocked_sources() {
-        let (feed, now) = (BlockFeed::default(), Timestamp::from_seconds(1_000));
+        let feed = BlockFeed::default();
+        let now = Timestamp::from_seconds(1_000);
         let until = now.after(Duration::from_secs(60));
-        let (mut subscriber, mut engine) = (feed.subscribe(), Engine::new(Policy::default(), [7; 16]));
+        let mut subscriber = feed.subscribe();
+        let mut engine = Engine::new(Policy::default(), [7; 16]);
         let mut skipped = |update: BlockUpdate| {
             feed.send(&update);
             apply(&mut subscriber, &mut engine, now);
@@ -210,9 +212,11 @@ mod tests {
 
     #[test]
     fn a_sensor_with_a_full_queue_skips_nothing_until_the_next_complete_list() {
-        let (feed, now) = (BlockFeed::default(), Timestamp::from_seconds(1_000));
+        let feed = BlockFeed::default();
+        let now = Timestamp::from_seconds(1_000);
         let until = now.after(Duration::from_secs(60));
-        let (mut subscriber, mut engine) = (feed.subscribe(), Engine::new(Policy::default(), [7; 16]));
+        let mut subscriber = feed.subscribe();
+        let mut engine = Engine::new(Policy::default(), [7; 16]);
         let all = BlockUpdate::All(Arc::new(BTreeMap::from([(address(1), until)])));
         for _ in 0..=MAX_UPDATES {
             feed.send(&all);

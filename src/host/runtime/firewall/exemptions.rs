@@ -48,7 +48,8 @@ impl Exemptions {
     /// Reads gateways and resolvers of this machine, and the last answers for names.
     pub(crate) fn new(config: &Config, clocks: Clocks) -> Self {
         let permanent = exemptions::exempt_networks(&config.firewall.never_block);
-        let (names, data) = (config.firewall.never_block_names.clone(), DataDirectory::open(&config.data));
+        let names = config.firewall.never_block_names.clone();
+        let data = DataDirectory::open(&config.data);
         let kept = data.text(FILE).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
             String::new()
@@ -62,7 +63,8 @@ impl Exemptions {
         let mut shared = self.lock();
         let is_new = shared.due.is_none() && !shared.names.is_empty();
         shared.due = (is_new || shared.due.is_some()).then_some(Duration::ZERO);
-        let (exemptions, data) = (self.clone(), DataDirectory::open(data));
+        let exemptions = self.clone();
+        let data = DataDirectory::open(data);
         is_new.then(|| ResolveNames { exemptions, data, failing: BTreeSet::new(), problem: None })
     }
 

@@ -63,7 +63,8 @@ impl LocalSwitch {
     /// Who stopped the drops, why, and how to resume them.
     pub(crate) fn text(&self) -> String {
         let Some(Switch { by, note, .. }) = &self.switch else { return String::new() };
-        let (by, why) = (by.visible(), in_brackets(note));
+        let by = by.visible();
+        let why = in_brackets(note);
         format!("{by} made this host drop nothing{why}; `palisade panic-open --end` there ends that")
     }
 }

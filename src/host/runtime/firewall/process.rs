@@ -193,7 +193,8 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
-    let (mut server, mut feeds) = (FirewallService { mode: firewall.mode(), firewall, host }, None);
+    let mut server = FirewallService { mode: firewall.mode(), firewall, host };
+    let mut feeds = None;
     while let Ok(request) = commands.receive() {
         match request {
             FirewallRequest::Apply { changes, now } => server.answer(|firewall| firewall.apply(&changes, now)),

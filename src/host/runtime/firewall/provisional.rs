@@ -180,7 +180,8 @@ mod tests {
         let soft = Some(Change::SoftBlock { address: ADDRESS, lasts: MINUTE });
         let hard = Some(Change::Provisional { address: ADDRESS, lasts: MINUTE });
         let until = NOW.after(MINUTE);
-        let (soft_blocked, blocked) = (AddressPlan::SoftBlocked { until }, AddressPlan::Blocked { until });
+        let soft_blocked = AddressPlan::SoftBlocked { until };
+        let blocked = AddressPlan::Blocked { until };
         let over = AddressPlan::Blocked { until: NOW };
         for (decided, before, sanction, expected) in [
             (None, None, Sanction::SoftBlock, soft),
@@ -208,7 +209,8 @@ mod tests {
     fn a_block_is_renewed_until_the_verdict_ends_or_the_log_decides() {
         let mut blocks = ProvisionalBlocks::default();
         let desired = |blocks: &mut ProvisionalBlocks, seconds| {
-            let (mut desired, now) = (Desired::default(), NOW.after(Duration::from_secs(seconds)));
+            let mut desired = Desired::default();
+            let now = NOW.after(Duration::from_secs(seconds));
             blocks.renew(&mut desired, now);
             let provisional = desired.provisional.into_values().map(|until| until.since(now).as_secs());
             let ports = desired.narrow.into_values().map(|until| until.since(now).as_secs());

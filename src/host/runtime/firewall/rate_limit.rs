@@ -45,7 +45,8 @@ mod tests {
 
     #[test]
     fn a_rate_limit_goes_on_while_the_flood_does_and_systems_are_bounded() {
-        let (mut rate_limits, start) = (RateLimits::default(), Timestamp::from_seconds(1_000));
+        let mut rate_limits = RateLimits::default();
+        let start = Timestamp::from_seconds(1_000);
         let system = |number: u16| IpAddr::from([10, 0, number.to_be_bytes()[0], number.to_be_bytes()[1]]);
         let minute = Duration::from_secs(60);
         let all = u16::try_from(MAX_FLOODED).unwrap();

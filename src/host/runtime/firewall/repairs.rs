@@ -35,7 +35,8 @@ impl Repairs {
     pub(super) fn take_due(&mut self, now: Duration) -> bool {
         let is_due = self.next() <= now;
         if is_due {
-            (self.is_noticed, self.not_before) = (false, now + SHORTEST_PAUSE);
+            self.is_noticed = false;
+            self.not_before = now + SHORTEST_PAUSE;
         }
         is_due
     }
@@ -44,7 +45,8 @@ impl Repairs {
     pub(super) fn repair(&mut self, now: Duration) -> bool {
         let recent = self.last.filter(|(at, _)| now < *at + CALM);
         let pause = recent.map_or(SHORTEST_PAUSE, |(_, pause)| LONGEST_PAUSE.min(pause * 2));
-        (self.last, self.not_before) = (Some((now, pause)), now + pause);
+        self.last = Some((now, pause));
+        self.not_before = now + pause;
         recent.is_none()
     }
 }
@@ -55,7 +57,8 @@ mod tests {
 
     #[test]
     fn a_program_that_keeps_flushing_gets_ever_slower_repairs() {
-        let (mut repairs, mut times) = (Repairs::default(), Vec::new());
+        let mut repairs = Repairs::default();
+        let mut times = Vec::new();
         assert!(!repairs.take_due(Duration::from_secs(1)), "nothing was noticed");
         for millis in (0..20_000).chain(50_000..50_200) {
             let now = Duration::from_millis(millis);

@@ -122,7 +122,8 @@ mod tests {
             sanction: Sanction::Block,
             lasts: Duration::from_secs(9),
         };
-        let (mut waiting, start) = (Waiting::default(), Instant::now());
+        let mut waiting = Waiting::default();
+        let start = Instant::now();
         waiting.add(warning, start);
         for after in SENT_AFTER {
             assert_eq!(waiting.next(), Some(start + after));

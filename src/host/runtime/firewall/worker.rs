@@ -237,7 +237,8 @@ impl FirewallWorker {
 
     /// Follows `palisade panic-open`.
     fn poll_switch(&mut self) {
-        let (before, ordered_at) = (self.may_drop(), self.switch.ordered_at());
+        let before = self.may_drop();
+        let ordered_at = self.switch.ordered_at();
         self.switch.poll(self.host.clocks.now().monotonic);
         if before == self.may_drop() {
             // Opened and ended between two looks: the command has taken the table out by itself.
@@ -284,7 +285,9 @@ impl FirewallWorker {
     /// Carries out a batch of commands, in order. Returns whether the thread must end.
     fn execute(&mut self, batch: Vec<FirewallCommand>) -> bool {
         let now = self.host.clocks.now().wall;
-        let (mut changes, mut triggered, mut is_over) = (Vec::new(), Vec::new(), false);
+        let mut changes = Vec::new();
+        let mut triggered = Vec::new();
+        let mut is_over = false;
         for command in batch {
             match command {
                 FirewallCommand::Change { change, upto } => {
@@ -314,11 +317,13 @@ impl FirewallWorker {
                 }
                 // The caller waits, so these go to the kernel at once.
                 FirewallCommand::Probe { source, lasts, reply } => {
-                    let (address, port) = (source.ip(), source.port());
+                    let address = source.ip();
+                    let port = source.port();
                     let _ = reply.send(self.probe(Change::Probe { address, port, lasts }, now));
                 }
                 FirewallCommand::EndProbe { source, reply } => {
-                    let (address, port) = (source.ip(), source.port());
+                    let address = source.ip();
+                    let port = source.port();
                     let _ = reply.send(self.probe(Change::EndProbe { address, port }, now));
                 }
                 FirewallCommand::Countries { networks } => {
@@ -494,7 +499,8 @@ impl FirewallWorker {
     }
 
     fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
-        (self.is_plan_asked, self.awaits_plan) = (false, false);
+        self.is_plan_asked = false;
+        self.awaits_plan = false;
         self.next_converge = self.host.clocks.now().monotonic + CONVERGE_INTERVAL;
         self.counters.next = Duration::ZERO;
         let watching = why_watching(&plan.settings, self.host.identity.host);
@@ -544,7 +550,8 @@ impl FirewallWorker {
             Ok(has_more) => {
                 self.is_loading = has_more;
                 if let Some(feeds) = self.feeds.as_ref().filter(|_| !has_more) {
-                    let (v4, v6) = (feeds.v4.len(), feeds.v6.len());
+                    let v4 = feeds.v4.len();
+                    let v6 = feeds.v6.len();
                     tracing::debug!(v4, v6, "feed addresses loaded into nftables");
                 }
             }
@@ -748,7 +755,8 @@ impl FirewallWorker {
                 state_of(firewall.mode(), self.watching.as_deref(), &self.counters.fast_path_text)
             }
         };
-        let (provisional, switch) = (self.provisional.count(), self.switch.switch().cloned());
+        let provisional = self.provisional.count();
+        let switch = self.switch.switch().cloned();
         self.shared.publish(Report { state, detail, provisional, switch });
     }
 }

@@ -31,7 +31,8 @@ impl BackgroundTask for AlertListTask {
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (cluster, now) = (self.host.cluster(), self.host.clocks.now().wall);
+        let cluster = self.host.cluster();
+        let now = self.host.clocks.now().wall;
         if self.tracker.0 != cluster.term {
             self.tracker = (cluster.term, Tracker::new(None, self.delay));
         }

@@ -15,7 +15,8 @@ pub(super) fn answer(
     sensors: &SensorState,
     CallQuery { systems, question }: &CallQuery,
 ) -> CallAnswer {
-    let (now, mut answer) = (host.clocks.system(), CallAnswer::default());
+    let now = host.clocks.system();
+    let mut answer = CallAnswer::default();
     for (system, customer) in systems {
         // The two hosts may differ for a moment on whose server it is.
         let settings = RecordingSettings::of_owner(&host.views(), *system, customer);
@@ -54,7 +55,8 @@ pub(super) fn answer(
         if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_own(*id))
         {
             answer.lacks.extend(search.losses(since).gaps.into_iter().map(|missing_calls| {
-                let (since, until) = ((missing_calls.since != 0).then(|| time(missing_calls.since)), Some(time(missing_calls.until)));
+                let since = (missing_calls.since != 0).then(|| time(missing_calls.since));
+                let until = Some(time(missing_calls.until));
                 (missing_calls.host, CallGap { code: CallGapCode::NotCopied, since, until, ..CallGap::default() })
             }));
         }

@@ -18,7 +18,8 @@ pub(super) fn of_system(
     about: &AlertTarget,
     service: &mut Service,
 ) -> (AudioOutcomes, Vec<QualitySeries>) {
-    let (mut recordings, now) = (records.recordings(), blocks.host.clocks.system());
+    let mut recordings = records.recordings();
+    let now = blocks.host.clocks.system();
     let Some(own) = recordings.systems.get_mut(&system) else { return Default::default() };
     service.failing_accounts =
         own.ledger.accounts.failing(now).iter().map(|account| u32::from(!account.stranger)).sum();

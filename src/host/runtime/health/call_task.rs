@@ -62,7 +62,9 @@ impl BackgroundTask for CallTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.host.clocks.now().monotonic;
         if self.next_maintenance <= now {
-            (self.next_maintenance, self.tidied, self.informed) = (now + MAINTENANCE_INTERVAL, None, BTreeSet::new());
+            self.next_maintenance = now + MAINTENANCE_INTERVAL;
+            self.tidied = None;
+            self.informed = BTreeSet::new();
         }
         // Audio is read after the messages are taken, so a call that has ended has all its packets.
         let mut step = self.gather();
@@ -82,9 +84,11 @@ impl BackgroundTask for CallTask {
             && cluster.applied == cluster.commit;
         let revision = Some(self.host.views().compute.revision());
         let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
-        let (host, sensors) = (Arc::clone(&self.host), Arc::clone(&self.sensors));
+        let host = Arc::clone(&self.host);
+        let sensors = Arc::clone(&self.sensors);
         let settings = {
-            let (views, now) = (host.views(), host.clocks.now().wall);
+            let views = host.views();
+            let now = host.clocks.now().wall;
             Vec::from_iter(
                 step.systems.keys().filter_map(|system| Some((*system, toll_fraud::policy(&views, *system, now)?))),
             )
@@ -107,10 +111,8 @@ impl BackgroundTask for CallTask {
                 self.store_problem = Some(format!("write into the data directory's `calls`: {error}"))
             }
         }
-        let (next, problem) = (
-            Next::After(STEP),
-            self.toll_fraud.problem().or(self.store_problem.clone()).or(self.audio_problem.clone()),
-        );
+        let next = Next::After(STEP);
+        let problem = self.toll_fraud.problem().or(self.store_problem.clone()).or(self.audio_problem.clone());
         problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
@@ -137,9 +139,11 @@ impl CallTask {
 
     /// Gives the waiting messages their systems. Those of another host's server are that host's.
     fn gather(&mut self) -> Step {
-        let (waiting, mut step) = (self.sensors.calls.take_waiting(), Step::default());
+        let waiting = self.sensors.calls.take_waiting();
+        let mut step = Step::default();
         let known = BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
-        let (views, now) = (self.host.views(), self.host.clocks.now().wall);
+        let views = self.host.views();
+        let now = self.host.clocks.now().wall;
         let own = views.compute.servers().filter(|server| server.place.host == self.host.identity.host);
         let named = views.endpoints.iter().map(|(network, _)| RecordedSystem::Named(network));
         let followed =
@@ -217,10 +221,12 @@ fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
 }
 
 fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<()> {
-    let (mut store, now) = (sensors.calls.store(), host.clocks.now().wall);
+    let mut store = sensors.calls.store();
+    let now = host.clocks.now().wall;
     let Some(store) = store.as_mut() else { return Ok(()) };
     let (size, folders) = {
-        let (views, due) = (host.views(), store.folders().filter(|_| expires));
+        let views = host.views();
+        let due = store.folders().filter(|_| expires);
         (
             views.compute.call_store_bytes(),
             Vec::from_iter(due.map(|folder| (folder.clone(), retention_of(&views, folder)))),

@@ -79,7 +79,8 @@ impl Watched {
     /// Counts the traffic that the server has served as an answer, if it fits its check. Returns
     /// the port of that traffic if the check is left to the host.
     fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
-        let (chosen, (at, port)) = (ServerOption::check(&server.profile.options), summary.served?);
+        let chosen = ServerOption::check(&server.profile.options);
+        let (at, port) = summary.served?;
         if matches!(chosen, None | Some(HealthCheckSetting::Off)) || chosen == Some(&HealthCheckSetting::Sip(port)) {
             self.watch.served(now.wall.since(at), now.monotonic);
         }
@@ -137,7 +138,8 @@ impl BackgroundTask for ServiceMonitor {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.shared.host);
-        let (this, began) = (host.identity.host, host.clocks.now().monotonic);
+        let this = host.identity.host;
+        let began = host.clocks.now().monotonic;
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
             let own = compute.servers().filter(|server| server.place.host == this);
@@ -196,8 +198,11 @@ impl ServiceMonitor {
     }
 
     fn poll(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<ServerId, Timestamp>) -> PollOutcome {
-        let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
-        let (cluster, now, mut poll) = (host.cluster(), host.clocks.now(), PollOutcome::default());
+        let shared = Arc::clone(&self.shared);
+        let host = Arc::clone(&self.shared.host);
+        let cluster = host.cluster();
+        let now = host.clocks.now();
+        let mut poll = PollOutcome::default();
         poll.facts.background_tasks = BackgroundTaskView::failing(lock(&host.state.background_tasks).values());
         poll.facts.pools = liveness.map(|liveness| liveness.pools.clone());
         let blocks = Blocks { host: &host, geo: &shared.geo, views: &host.views(), now: now.wall };
@@ -244,7 +249,9 @@ impl ServiceMonitor {
 
     fn poll_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, poll: &mut PollOutcome) {
         let HealthSample { server, log_since, liveness, now } = sample;
-        let (compute, addresses, about) = (&blocks.views.compute, addresses_of(server), AlertTarget::server(server));
+        let compute = &blocks.views.compute;
+        let addresses = addresses_of(server);
+        let about = AlertTarget::server(server);
         let own = liveness.and_then(|liveness| liveness.servers.iter().find(|server_liveness| server_liveness.server == server.id));
         let run = own.and_then(|server_liveness| server_liveness.run_millis).map(Duration::from_millis);
         let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, own);
@@ -284,8 +291,8 @@ impl ServiceMonitor {
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         phones.back =
             PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.phone_states().awaits(server.id)));
-        let (endings, gauges) =
-            (own.and_then(|liveness| endings(liveness, now.wall)), own.map(|liveness| liveness.gauges).unwrap_or_default());
+        let endings = own.and_then(|liveness| endings(liveness, now.wall));
+        let gauges = own.map(|liveness| liveness.gauges).unwrap_or_default();
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
         poll.reports.extend(restarts.then_some(Report::Silent(server.id, log_since)));
@@ -320,7 +327,8 @@ impl ServiceMonitor {
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
         let connection = liveness?.servers.iter().find(|server_liveness| server_liveness.server == server.id)?.gauges.connection;
-        let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&server.id)?);
+        let compute = &blocks.views.compute;
+        let watched = self.servers.get_mut(&server.id)?;
         let log_now = blocks.views.log_time(now.wall);
         let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
         let is_off = is_off_network(compute, server, connection);
@@ -342,7 +350,8 @@ impl ServiceMonitor {
         };
         watched.uptime.see(sign, log_now);
         let outages = compute.outages();
-        let (is_open, last_end) = (outages.open_of(server.id).is_some(), outages.last_end(server.id));
+        let is_open = outages.open_of(server.id).is_some();
+        let last_end = outages.last_end(server.id);
         let is_due = condition == Some(ServerCondition::Running);
         let report = watched.uptime.report(is_open, last_end, log_now.before(run)).filter(|_| is_due)?;
         Some(Report::Serves(
@@ -354,10 +363,13 @@ impl ServiceMonitor {
     /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
     /// run has begun lately, on this host.
     fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerLiveness>) -> bool {
-        let (HealthSample { server, now, .. }, compute) = (sample, &views.compute);
+        let HealthSample { server, now, .. } = sample;
+        let compute = &views.compute;
         let run = own.and_then(|liveness| liveness.run_millis).map(Duration::from_millis);
-        let (addresses, began) = (addresses_of(server), now.wall.before(run.unwrap_or_default()));
-        let (watched, log_now) = (self.servers.entry(server.id).or_default(), views.log_time(now.wall));
+        let addresses = addresses_of(server);
+        let began = now.wall.before(run.unwrap_or_default());
+        let watched = self.servers.entry(server.id).or_default();
+        let log_now = views.log_time(now.wall);
         // A power cut may have been over before the other hosts missed this one, or they had it too.
         if run.is_some()
             && !std::mem::replace(&mut watched.is_known, true)
@@ -370,7 +382,8 @@ impl ServiceMonitor {
         }
         let last_poll = watched.watch.seen_running_at();
         if watched.watch.follow_run(run, now.monotonic) {
-            (watched.has_restarted, watched.waking) = (true, Waking::default());
+            watched.has_restarted = true;
+            watched.waking = Waking::default();
             watched.uptime.end_run();
             // The engine service lists only the endings that it has not caused.
             let ending = own
@@ -434,7 +447,9 @@ impl ServiceMonitor {
     }
 
     fn poll_systems(&self, blocks: Blocks<'_>, poll: &mut PollOutcome) {
-        let (views, now, serving) = (blocks.views, blocks.now, self.sensors.systems());
+        let views = blocks.views;
+        let now = blocks.now;
+        let serving = self.sensors.systems();
         let servers = BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| address));
         for (network, endpoint) in views.endpoints.iter() {
             let addresses = addresses_in(network, &serving, &servers);

@@ -42,7 +42,8 @@ impl<'a> Blocks<'a> {
     }
 
     fn drops(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
-        let (state, address) = (&self.host.state, source.ip());
+        let state = &self.host.state;
+        let address = source.ip();
         let named = naming(&state.feeds.read().unwrap_or_else(PoisonError::into_inner), address);
         let here = LocalFacts {
             country: self.geo.country_of(address),
@@ -164,8 +165,11 @@ pub(super) fn addresses_in(
 
 /// The page of phones that a query asks for.
 pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &PhoneQuery) -> PhoneList {
-    let (serving, now) = (sensors.systems(), host.clocks.now().wall);
-    let (text, mut complete, mut items) = (query.text.to_lowercase(), true, Vec::new());
+    let serving = sensors.systems();
+    let now = host.clocks.now().wall;
+    let text = query.text.to_lowercase();
+    let mut complete = true;
+    let mut items = Vec::new();
     let address = text.parse::<IpAddr>().ok();
     let systems = {
         let views = host.views();

@@ -83,7 +83,8 @@ impl HealthReports {
     }
 
     fn keep(&self, host: HostId, health: HostHealth) {
-        let (now, mut reports) = (self.host.clocks.now().monotonic, lock(&self.reports));
+        let now = self.host.clocks.now().monotonic;
+        let mut reports = lock(&self.reports);
         reports.retain(|_, (at, _)| now < *at + REPORT_LASTS);
         reports.insert(host, (now, Arc::new(health)));
     }
@@ -168,7 +169,8 @@ impl Health for HealthReports {
             if host != self.host.identity.host {
                 return self.ask(host, PeerRequest::Calls(query), CALLS_TIMEOUT).await;
             }
-            let (host, sensors) = (Arc::clone(&self.host), Arc::clone(self.sensors.get()?));
+            let host = Arc::clone(&self.host);
+            let sensors = Arc::clone(self.sensors.get()?);
             timeout(CALLS_TIMEOUT, spawn_blocking(move || call_answers::answer(&host, &sensors, &query)))
                 .await
                 .ok()?
@@ -182,8 +184,9 @@ impl Health for HealthReports {
             if host != self.host.identity.host {
                 return self.ask(host, PeerRequest::Phones(query), PHONES_TIMEOUT).await;
             }
-            let (host, geo, sensors) =
-                (Arc::clone(&self.host), self.geo.clone(), Arc::clone(self.sensors.get()?));
+            let host = Arc::clone(&self.host);
+            let geo = self.geo.clone();
+            let sensors = Arc::clone(self.sensors.get()?);
             spawn_blocking(move || phones::list(&host, &geo, &sensors, &query)).await.ok()
         }
         .boxed()

@@ -33,7 +33,8 @@ type Request = JoinHandle<Option<String>>;
 
 /// `None` for a server that the log does not have.
 pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollPolicy> {
-    let (compute, settings) = (&views.compute, views.settings.current());
+    let compute = &views.compute;
+    let settings = views.settings.current();
     let (policy, about) = match system {
         RecordedSystem::Server(id) => {
             let server = compute.server(id)?;
@@ -82,7 +83,9 @@ impl TollWork {
         engines: &Client,
         actions: Vec<(RecordedSystem, TollActions)>,
     ) {
-        let (views, now, mut reports) = (host.views(), host.clocks.now(), Vec::new());
+        let views = host.views();
+        let now = host.clocks.now();
+        let mut reports = Vec::new();
         for (system, TollActions { is_fraud, note, baseline, dialling, stop, orders }) in actions {
             if let Some(note) = note {
                 let _told_again_with_its_next_change = host

@@ -52,7 +52,8 @@ impl Uptime {
                 });
             }
             ServiceSample::Down(from, cause) => {
-                (self.since, self.last_down) = (None, now);
+                self.since = None;
+                self.last_down = now;
                 self.down.get_or_insert((from, cause));
             }
             ServiceSample::Unclear => {}

@@ -184,7 +184,9 @@ impl Watch {
 
     /// Forgets the replies, since they were to another check.
     pub(super) fn check_changed(&mut self) {
-        (self.asked_at, self.misses, self.is_unreachable) = (None, None, false);
+        self.asked_at = None;
+        self.misses = None;
+        self.is_unreachable = false;
         self.has_answered_unknown_sources = false;
         self.nearby_since = None;
     }
@@ -272,7 +274,9 @@ mod tests {
     }
 
     fn liveness(run_seconds: u64) -> ServerLiveness {
-        let (endings, last_output, run_millis) = (Vec::new(), Vec::new(), Some(run_seconds * 1_000));
+        let endings = Vec::new();
+        let last_output = Vec::new();
+        let run_millis = Some(run_seconds * 1_000);
         ServerLiveness {
             pbx: None,
             memory_kills: None,

@@ -34,7 +34,8 @@ impl BackgroundTask for DirectAlertTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.notifier.host);
-        let (cluster, now) = (host.cluster(), host.clocks.now().wall);
+        let cluster = host.cluster();
+        let now = host.clocks.now().wall;
         // Before its first tick a host does not know whether there is a leader.
         if !cluster.hosts.is_empty() {
             let findings = findings(&host.views(), &cluster);
@@ -82,7 +83,8 @@ impl DirectAlertTask {
             return;
         }
         self.saved = self.alerts.outbox().clone();
-        let (data, outbox) = (DataDirectory::open(&self.notifier.host.data), self.saved.clone());
+        let data = DataDirectory::open(&self.notifier.host.data);
+        let outbox = self.saved.clone();
         let write = move || anyhow::Ok(data.replace(OUTBOX_FILE, &serde_json::to_string(&outbox)?)?);
         if let Err(error) = spawn_blocking(write).await.unwrap_or_else(|error| Err(error.into())) {
             tracing::warn!(%error, "cannot save {OUTBOX_FILE}; an alert may be sent again after a restart");

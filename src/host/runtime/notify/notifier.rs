@@ -91,7 +91,8 @@ impl Delivery for Notifier {
     ) -> BoxFuture<'_, DeliveryTest> {
         async move {
             let _permit = self.tests.acquire().await;
-            let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
+            let at = self.host.clocks.system();
+            let mut dialogue = Vec::new();
             let dispatch = MailDeliveryOptions {
                 to: &to,
                 id: self.message_id(at, "test"),
@@ -119,7 +120,8 @@ impl Delivery for Notifier {
 
 impl Notifier {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, fetcher: Fetcher, vault: Vault) -> Self {
-        let (console, key) = (config.console_url(), config.webhook_key.clone());
+        let console = config.console_url();
+        let key = config.webhook_key.clone();
         let tests = Semaphore::new(MAX_CONCURRENT_DELIVERY_TESTS);
         Self { host, fetcher, vault, console, key, tests, token: Mutex::default() }
     }
@@ -156,7 +158,8 @@ impl Notifier {
         let Some(to) = &message.to else {
             return self.post(&incidents::Incident::of_direct(message, &self.host.cluster())).await;
         };
-        let (server, at) = (self.mail_server()?, message.at);
+        let server = self.mail_server()?;
+        let at = message.at;
         let rendered = Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
         let rendered = rendered.ok_or_else(|| Undelivered::permanent("the mail has no alert"))?;
         let id = self.message_id(at, &message.alert.id);
@@ -262,7 +265,9 @@ impl Notifier {
     }
 
     async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
-        let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
+        let host = Arc::clone(&self.host);
+        let index = message.index;
+        let topic = message.topic.clone();
         let read = spawn_blocking(move || {
             let (Topic::Summary { day } | Topic::CustomerSummary { day, .. }) = topic else {
                 return Ok(RenderContext {

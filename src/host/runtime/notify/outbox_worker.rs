@@ -73,7 +73,8 @@ impl OutboxWorker {
         attempt: Attempt,
         Undelivered { setback, reason, retry_after }: Undelivered,
     ) -> MailEvent {
-        let (channel, number) = (self.channel.name(), attempt.message);
+        let channel = self.channel.name();
+        let number = attempt.message;
         tracing::warn!(channel, %number, attempt = attempt.number, reason, "a message was not delivered");
         let reason = Text::new(reason.as_bytes());
         match retry_after {
@@ -90,7 +91,8 @@ impl OutboxWorker {
     /// Returns a failure event for a message that this host has claimed but is not sending, as
     /// happens after a crash.
     fn interrupted_attempt_event(&self) -> Option<MailEvent> {
-        let (views, this) = (self.notifier.host.views(), self.notifier.host.identity.host);
+        let views = self.notifier.host.views();
+        let this = self.notifier.host.identity.host;
         let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
         let attempt = attempts.find(|attempt| attempt.host == this)?;
         Some(

@@ -32,7 +32,8 @@ pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
     let held: Result<Vec<CertificateDer<'static>>, _> = CertificateDer::pem_slice_iter(file).collect();
     let held = held.context("read the authorities from PEM")?;
     let added = trust.added.iter().map(|der| CertificateDer::from(der.clone()));
-    let (mut pem, mut seen) = (String::new(), Vec::new());
+    let mut pem = String::new();
+    let mut seen = Vec::new();
     for certificate in held.into_iter().chain(added) {
         let hash = key_hash(&certificate).context("read an authority's key")?;
         if !trust.retired.contains(&hash) && !seen.contains(&hash) {
@@ -195,7 +196,8 @@ mod tests {
         let file = KeyFile(folder.join("ca.key"));
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
         let one = Authority::load(CLUSTER, first, first_key.clone()).unwrap();
-        let (two, never) = (one.make_successor(CLUSTER, NOW).unwrap(), one.make_successor(CLUSTER, NOW).unwrap());
+        let two = one.make_successor(CLUSTER, NOW).unwrap();
+        let never = one.make_successor(CLUSTER, NOW).unwrap();
         std::fs::write(&file.0, "half of a key").unwrap();
         assert!(!file.is_current(&Trust::default()), "it is fetched again");
         file.install(&first_key).unwrap();

@@ -206,7 +206,8 @@ impl CertificateTask {
         }
         let members = self.host.peers();
         let asked = leader.and_then(|leader| members.get_key_value(&leader)).into_iter().chain(&members);
-        let (mut refusal, mut last) = (None, None);
+        let mut refusal = None;
+        let mut last = None;
         for (member, address) in asked.take(MAX_ASKED) {
             let address = self.host.paths.route(*member, *address);
             match join::renew(tls, self.host.identity.cluster, own, address, key).await {

@@ -111,7 +111,8 @@ impl EnrolmentService {
         self.check_address(&details, token)?;
         let claimed = details.own_addresses.iter().copied().chain([details.address.ip()]);
         let (addresses, unproven) = claimed.partition(|address| self.is_proven(&request, &details, *address));
-        let (name, peer) = (Text::new(details.name.as_bytes()), details.address);
+        let name = Text::new(details.name.as_bytes());
+        let peer = details.address;
         let join = CommandBody::JoinHost { token, name, addresses, peer, is_witness: details.is_witness };
         self.submit(command_id(&request), Caller::SYSTEM, join).await?;
         let row = self.row(|row| row.token == Some(token));
@@ -230,7 +231,9 @@ impl EnrolmentService {
             .filter(|_| row.token.is_none())
             .map(|address| address.ip());
         let addresses: Vec<IpAddr> = row.addresses.iter().copied().chain(address).collect();
-        let (cluster, host, name) = (self.host.identity.cluster, row.host, row.name.visible());
+        let cluster = self.host.identity.cluster;
+        let host = row.host;
+        let name = row.name.visible();
         let subject = Subject { cluster, host, name, addresses };
         let certificate = authority.sign(&subject, public_key, self.host.clocks.between());
         let mut certificate = certificate.map_err(|error| failed("sign the certificate", &error))?;

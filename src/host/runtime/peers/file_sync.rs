@@ -65,7 +65,8 @@ impl FileSyncTask {
     }
 
     async fn remove_others(&self, named: &BTreeMap<FileDigest, u64>) {
-        let (files, named) = (Arc::clone(&self.shared_files), named.keys().copied().collect::<BTreeSet<_>>());
+        let files = Arc::clone(&self.shared_files);
+        let named = named.keys().copied().collect::<BTreeSet<_>>();
         if let Ok(1..) = tokio::task::spawn_blocking(move || files.keep_only(&named)).await {
             tracing::info!("removed unused files");
         }

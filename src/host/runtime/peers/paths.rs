@@ -35,7 +35,8 @@ impl PathTracker {
         let saved = from_text(&DataDirectory::open(&host.data).text(FILE).unwrap_or_default());
         saved.iter().for_each(|(peer, addresses)| host.paths.learn(*peer, addresses.clone()));
         host.paths.set_named(host.addresses.configured.clone());
-        let (allowed, listen) = (cluster.further_addresses, cluster.listen);
+        let allowed = cluster.further_addresses;
+        let listen = cluster.listen;
         let tracker = Self { host, allowed, listen, saved, next: Duration::ZERO };
         tracker.host.paths.offer(tracker.own().unwrap_or_default());
         tracker
@@ -61,7 +62,8 @@ impl PathTracker {
         }
         // Tunnels run over the configured addresses, and all hosts have the gateway of a bridge
         // that the cluster made.
-        let (mut devices, tunnelled) = (devices()?, tunnelled_bridges()?);
+        let mut devices = devices()?;
+        let tunnelled = tunnelled_bridges()?;
         devices.retain(|device| !tunnelled.contains(&device.name));
         let mut excluded: Vec<IpAddr> = self.host.views().compute.networks().map(|it| it.gateway).collect();
         excluded.push(self.listen.ip());

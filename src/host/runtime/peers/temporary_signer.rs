@@ -49,7 +49,8 @@ impl TemporarySigner {
 
     /// What the log says of a member, or the configuration of a founder that never ran.
     fn subject(&self, host: HostId) -> anyhow::Result<Subject> {
-        let (cluster, known) = (self.host.identity.cluster, &self.host.addresses);
+        let cluster = self.host.identity.cluster;
+        let known = &self.host.addresses;
         let Some(row) = self.host.views().hosts.get(host).cloned() else {
             let name = known.names.get(&host).context("the host is not in the log")?.clone();
             let addresses = known.of(host, None).iter().map(|address| address.ip()).collect();

@@ -26,7 +26,8 @@ pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
     else {
         return load;
     };
-    let (now, views) = (host.clocks.now().wall, host.views());
+    let now = host.clocks.now().wall;
+    let views = host.views();
     let processes = processes.into_iter().map(|(process, server)| HostProcess {
         id: process.id,
         name: escape_for_display(&process.name),

@@ -140,7 +140,8 @@ impl MetricsReports {
 
     /// Keeps a host's load, or makes up for a missing one with the last.
     fn or_last(&self, host: HostId, load: Option<HostLoad>) -> HostLoad {
-        let (now, mut loads) = (self.host.clocks.now(), lock(&self.loads));
+        let now = self.host.clocks.now();
+        let mut loads = lock(&self.loads);
         loads.retain(|_, (at, _)| now.monotonic < at.monotonic + LOAD_LASTS);
         let last = loads.get(&host).map(|(at, last)| HostLoad {
             stale_since: last.stale_since.clone().or(Some(at.wall.into())),
@@ -162,7 +163,8 @@ impl MetricsReports {
 
 impl ResourceMetrics for MetricsReports {
     fn latest(&self) -> Arc<LatestMetrics> {
-        let (now, (at, latest)) = (self.host.clocks.now().monotonic, lock(&self.latest).clone());
+        let now = self.host.clocks.now().monotonic;
+        let (at, latest) = lock(&self.latest).clone();
         if now < at + LATEST_LASTS { latest } else { Arc::default() }
     }
 

@@ -211,8 +211,8 @@ impl Ring {
             let bit = |index: u32| Some(words.get((index / u32::BITS) as usize)? >> (index % u32::BITS) & 1);
             point.number.checked_sub(*first).and_then(bit) == Some(1)
         };
-        let (mut minutes, mut hours) =
-            (self.points(HistoryStep::Minute, now), self.points(HistoryStep::Hour, now));
+        let mut minutes = self.points(HistoryStep::Minute, now);
+        let mut hours = self.points(HistoryStep::Hour, now);
         let last = minutes.last().map_or(0, |point| point.number);
         hours.retain(|point| fills(of_hours, point));
         let has_changed = !hours.is_empty() || minutes.iter().any(|point| fills(of_minutes, point));
@@ -310,8 +310,10 @@ mod tests {
     #[test]
     fn a_merged_history_is_that_of_a_server_that_never_moved() {
         let samples = |minutes: Range<u32>| minutes.map(|minute| sample(minute, u64::from(minute % 97)));
-        let (moved, end) = (START + MINUTES + 100, START + MINUTES + 130);
-        let (old, mut new) = (ring_of(samples(START..moved)), ring_of(samples(moved..end)));
+        let moved = START + MINUTES + 100;
+        let end = START + MINUTES + 130;
+        let old = ring_of(samples(START..moved));
+        let mut new = ring_of(samples(moved..end));
         let whole = all_of(&ring_of(samples(START..end)), at(end));
         for is_first in [true, false] {
             let (history, has_changed) = old.history(&new.gaps(at(end)), at(end));

@@ -79,7 +79,8 @@ impl SamplerTask {
     }
 
     fn follow_servers(&mut self) {
-        let (this, views) = (self.shared.host.identity.host, self.shared.host.views());
+        let this = self.shared.host.identity.host;
+        let views = self.shared.host.views();
         let mut former = std::mem::take(&mut self.servers);
         for server in views.compute.servers().filter(|server| server.place.host == this) {
             let since = server.condition.1;
@@ -103,8 +104,10 @@ impl SamplerTask {
 
     async fn sample(&mut self, due: Vec<ServerId>) -> Vec<(ServerId, Point)> {
         let counters = self.counters(due.clone()).await;
-        let (monotonic, health) = (self.shared.host.clocks.now().monotonic, self.health.own_report());
-        let (minute, mut samples) = (self.last.0.unwrap_or_default(), Vec::new());
+        let monotonic = self.shared.host.clocks.now().monotonic;
+        let health = self.health.own_report();
+        let minute = self.last.0.unwrap_or_default();
+        let mut samples = Vec::new();
         for id in due {
             let Some(server) = self.servers.get_mut(&id) else { continue };
             let counters = counters.get(&id).copied().unwrap_or_default();

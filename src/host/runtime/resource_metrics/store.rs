@@ -56,7 +56,8 @@ impl Store {
 
     /// Opens a ring's file for writing, and makes it if there is none.
     fn open(&self, owner: impl Display) -> io::Result<File> {
-        let (path, mut options) = (self.path(owner), OpenOptions::new());
+        let path = self.path(owner);
+        let mut options = OpenOptions::new();
         options.read(true).write(true).mode(0o600).custom_flags(NO_LINK);
         let file = match options.open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -76,7 +77,8 @@ impl Store {
     }
 
     pub(super) fn record(&mut self, owner: impl Display, sample: Point) -> io::Result<()> {
-        let (file, hour) = (self.open(owner)?, ring::read_for(sample.number));
+        let file = self.open(owner)?;
+        let hour = ring::read_for(sample.number);
         file.read_exact_at(self.scratch.0.get_mut(hour.clone()).unwrap_or_default(), hour.start as u64)?;
         self.scratch.record(sample);
         let write = |slot: Range<usize>| {
@@ -87,7 +89,8 @@ impl Store {
 
     /// Adds another host's history durably, since that host may then remove its own.
     pub(crate) fn merge(&mut self, server: ServerId, other: &History, now: Timestamp) -> io::Result<()> {
-        let (file, mut ring) = (self.open(server)?, Ring::empty());
+        let file = self.open(server)?;
+        let mut ring = Ring::empty();
         file.read_exact_at(&mut ring.0, 0)?;
         self.scratch.0.clone_from(&ring.0);
         ring.merge(other, now);

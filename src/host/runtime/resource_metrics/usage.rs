@@ -69,7 +69,8 @@ impl BackgroundTask for UsageTask {
     const PAUSE: Duration = Duration::from_millis(100);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (now, (read_interval, save_interval)) = (self.shared.host.clocks.now().monotonic, self.pace());
+        let now = self.shared.host.clocks.now().monotonic;
+        let (read_interval, save_interval) = self.pace();
         let is_due = |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
         if is_due(self.read_at, read_interval) {
             self.read_at = Some(now);
@@ -107,7 +108,8 @@ impl UsageTask {
 
     /// How often to read the counters, and how often to save.
     fn pace(&self) -> (Duration, Duration) {
-        let (this, views) = (self.shared.host.identity.host, self.shared.host.views());
+        let this = self.shared.host.identity.host;
+        let views = self.shared.host.views();
         let compute = &views.compute;
         let is_settled = |state| matches!(state, ServerPhase::Running | ServerPhase::Stopped | ServerPhase::Failed);
         let mut own = compute.servers().filter(|server| server.place.host == this);
@@ -127,7 +129,8 @@ impl UsageTask {
 
     /// Leaves the meter alone if the counters cannot be had: the next reading covers this one.
     async fn read(&mut self) {
-        let (host, this) = (Arc::clone(&self.shared.host), self.shared.host.identity.host);
+        let host = Arc::clone(&self.shared.host);
+        let this = self.shared.host.identity.host;
         let cluster = host.cluster();
         let is_current = cluster.leader.is_some()
             && cluster.staleness < CUT_OFF_AFTER
@@ -140,7 +143,8 @@ impl UsageTask {
         );
         let Some(counters) = self.counters(own).await else { return };
         self.report_volumes(&counters).await;
-        let (health, views) = (self.health.own_report(), host.views());
+        let health = self.health.own_report();
+        let views = host.views();
         let mut readings = readings(&views.compute, this, &counters);
         for reading in &mut readings {
             let seen = health.servers.get(&reading.subject.id.to_string());
@@ -188,8 +192,8 @@ impl UsageTask {
             return Ok(());
         }
         let saved = Saved { meter: self.meter.clone(), copies: self.copies.clone().into_iter().collect() };
-        let (text, data) =
-            (serde_json::to_string(&saved).map_err(|error| error.to_string())?, Arc::clone(&self.data));
+        let text = serde_json::to_string(&saved).map_err(|error| error.to_string())?;
+        let data = Arc::clone(&self.data);
         let written =
             spawn_blocking(move || data.replace(FILE, &text)).await.map_err(|error| error.to_string())?;
         for report in self.due_reports() {
@@ -204,7 +208,8 @@ impl UsageTask {
     /// are passed over, and their last copies stay.
     async fn fetch_copies(&mut self) {
         let host = Arc::clone(&self.shared.host);
-        let (this, asked) = (host.identity.host, {
+        let this = host.identity.host;
+        let asked = {
             let views = host.views();
             let is_peer =
                 |id: HostId| views.hosts.get(id).is_some_and(|row| row.role != HostRole::SensorOnly);
@@ -214,7 +219,7 @@ impl UsageTask {
             let next = after.into_iter().chain(before).filter(|id| *id != host.identity.host).take(COPIES);
             let may_keep = is_peer(host.identity.host);
             Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
-        });
+        };
         let answers = join_all(asked.iter().map(|id| self.shared.open_usage(*id))).await;
         for (from, answer) in asked.into_iter().zip(answers) {
             self.copies.extend(answer.into_iter().flatten().filter(|(of, _)| *of == from && *of != this));
@@ -227,8 +232,10 @@ impl UsageTask {
     }
 
     fn due_reports(&self) -> Vec<UsageReport> {
-        let (host, views) = (&self.shared.host, self.shared.host.views());
-        let (book, now) = (views.compute.usage(), self.meter.proven_time());
+        let host = &self.shared.host;
+        let views = self.shared.host.views();
+        let book = views.compute.usage();
+        let now = self.meter.proven_time();
         let calendar = book.calendar();
         // A day is whole only after a reading behind its end.
         let own = self.meter.open.report(host.identity.host, book, calendar.day_of(now));
@@ -268,7 +275,8 @@ fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<ServerId, Count
     for point in compute.points().filter(|point| point.place.host == host) {
         let is_kept = compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
         if matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) && !is_kept {
-            let (name, customer) = (point.profile.name.clone(), point.profile.customer.clone());
+            let name = point.profile.name.clone();
+            let customer = point.profile.customer.clone();
             let subject = compute
                 .server(point.server)
                 .map_or(Subject { id: point.server, name, customer }, |server| server.subject());

@@ -25,7 +25,8 @@ impl Key {
     /// `None`: another key, another context, or changed bytes.
     pub(super) fn decrypt(&self, bytes: &[u8], context: &[u8]) -> Option<Vec<u8>> {
         let (nonce, text) = bytes.split_first_chunk::<NONCE_LEN>()?;
-        let (nonce, mut text) = (Nonce::assume_unique_for_key(*nonce), text.to_vec());
+        let nonce = Nonce::assume_unique_for_key(*nonce);
+        let mut text = text.to_vec();
         Some(self.cipher()?.open_in_place(nonce, Aad::from(context), &mut text).ok()?.to_vec())
     }
 

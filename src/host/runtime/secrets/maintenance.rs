@@ -43,7 +43,8 @@ impl BackgroundTask for SecretKeyTask {
         let used = self.in_use();
         let spent = self.vault.host.views().mail.outbox.spent_keys().collect();
         if used != self.used || spent != self.spent || self.next <= self.now() {
-            (self.used, self.spent) = (used, spent);
+            self.used = used;
+            self.spent = spent;
             let checked = self.check().await.map_err(|error| format!("{error:#}"));
             self.next = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
             let before = std::mem::replace(&mut self.problem, checked.err());
@@ -167,7 +168,8 @@ mod tests {
     #[test]
     fn each_pending_key_waits_its_own_time() {
         let [early, late] = [1, 2].map(|byte| SecretId::new([byte; 16]));
-        let (mut waiting, start) = (Waiting::default(), 5 * PENDING_FOR);
+        let mut waiting = Waiting::default();
+        let start = 5 * PENDING_FOR;
         assert_eq!(waiting.overdue(&[early].into(), start), [].into());
         assert_eq!(waiting.overdue(&[early, late].into(), start + PENDING_FOR / 2), [].into());
         assert_eq!(waiting.overdue(&[early, late].into(), start + PENDING_FOR), [early].into());

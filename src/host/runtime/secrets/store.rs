@@ -96,7 +96,8 @@ impl KeyStore {
 
     /// The wrapping key, which is made when it is first needed.
     fn wrapping(&mut self) -> anyhow::Result<Key> {
-        let (path, shown) = (&self.wrapping_key, self.wrapping_key.display());
+        let path = &self.wrapping_key;
+        let shown = self.wrapping_key.display();
         if !path.try_exists().with_context(|| format!("look for {shown}"))? {
             let new = path.with_extension("new");
             write(&new, &random::<KEY_BYTES>()?).with_context(|| {
@@ -134,7 +135,9 @@ mod tests {
         let root = std::env::temp_dir().join(format!("palisade-keys-{}", std::process::id()));
         fs::create_dir_all(&root).unwrap();
         let mut store = KeyStore { folder: root.join("secrets"), wrapping_key: root.join("secrets.key") };
-        let (id, first, second) = (SecretId::new([1; 16]), Key([7; 32]), Key([8; 32]));
+        let id = SecretId::new([1; 16]);
+        let first = Key([7; 32]);
+        let second = Key([8; 32]);
         store.put(id, first, Stage::Pending).unwrap();
         store.commit(id).unwrap();
         store.put(id, second, Stage::Pending).unwrap();

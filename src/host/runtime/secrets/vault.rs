@@ -45,7 +45,8 @@ pub(crate) struct Vault {
 impl Secrets for Vault {
     fn seal(&self, secret: Vec<u8>, purpose: String) -> BoxFuture<'_, Result<Sealed, SecretError>> {
         self.for_caller(async move {
-            let (id, key) = (SecretId::new(random()?), Key(random()?));
+            let id = SecretId::new(random()?);
+            let key = Key(random()?);
             let bytes = key.encrypt(secret, purpose.as_bytes())?;
             self.on_disk(move |store| store.put(id, key, Stage::Pending)).await?;
             self.share(id, key).await?;
@@ -162,7 +163,8 @@ impl Vault {
         host: HostId,
         wanted: &BTreeSet<SecretId>,
     ) -> anyhow::Result<BTreeMap<SecretId, Key>> {
-        let (mut client, mut found) = (self.connect(host).await?, BTreeMap::new());
+        let mut client = self.connect(host).await?;
+        let mut found = BTreeMap::new();
         for id in wanted {
             if let Ok(key) = client.owner(Request::Send(*id).encode()).await?.as_ref().try_into() {
                 found.insert(*id, Key(key));
@@ -188,7 +190,8 @@ impl Vault {
         for host in self.other_key_holders() {
             answers.push(tokio::spawn(timeout(TIMEOUT, self.clone().hand_over(host, id, key))));
         }
-        let (voters, mut have) = (self.voters(), BTreeSet::from([self.host.identity.host]));
+        let voters = self.voters();
+        let mut have = BTreeSet::from([self.host.identity.host]);
         let mut reasons = String::new();
         while 2 * voters.intersection(&have).count() <= voters.len() {
             match answers.next().await.transpose()? {

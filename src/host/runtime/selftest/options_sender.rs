@@ -94,7 +94,8 @@ impl OptionsSender {
         }
         let sockets = Arc::new(Sockets::open(question.token).await?);
         self.keep(from, Some(Arc::clone(&sockets)), None);
-        let (options_sender, token) = (Arc::clone(self), question.token);
+        let options_sender = Arc::clone(self);
+        let token = question.token;
         tokio::spawn(async move {
             sleep_until(now + KEPT_FOR).await;
             options_sender.keep(from, None, Some(token));
@@ -175,7 +176,8 @@ impl Sockets {
 
     /// The number of the next answering system.
     async fn answer(&self, round: u32, until: Instant) -> Option<u32> {
-        let (mut one, mut other) = ([0; MAX_ANSWER], [0; MAX_ANSWER]);
+        let mut one = [0; MAX_ANSWER];
+        let mut other = [0; MAX_ANSWER];
         loop {
             let (length, bytes) = timeout_at(until, async {
                 tokio::select! {
@@ -342,7 +344,8 @@ mod tests {
 
     #[test]
     fn a_host_may_test_itself_again_but_not_for_ever() {
-        let (mut allowance, start) = (Allowance::default(), Instant::now());
+        let mut allowance = Allowance::default();
+        let start = Instant::now();
         assert!(allowance.take(MOST_AT_ONCE, start));
         assert!(!allowance.take(1, start));
         let later = start + Duration::from_secs(1);

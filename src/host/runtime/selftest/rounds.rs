@@ -153,7 +153,8 @@ mod tests {
             let heard = systems.iter().map(|(number, _)| {
                 let behaviour = self.behaviours[usize::try_from(*number).unwrap()];
                 let refusal = if behaviour == Behaviour::Refused { "not a SIP port" } else { "" };
-                let (has_answered, refusal) = (self.has_answered(round, behaviour), refusal.to_owned());
+                let has_answered = self.has_answered(round, behaviour);
+                let refusal = refusal.to_owned();
                 SystemAnswer { number: *number, has_answered, source: None, refusal }
             });
             Ok(heard.collect())
@@ -196,7 +197,8 @@ mod tests {
             Behaviour::Refused,
             Behaviour::SilentForGood,
         ];
-        let (kernel, rounds) = (Ok(()), Vec::new());
+        let kernel = Ok(());
+        let rounds = Vec::new();
         let mut fake = Fake { behaviours, kernel, dropped: BTreeSet::new(), rounds };
         let ended = outcomes(&mut fake).await;
         let expected = [

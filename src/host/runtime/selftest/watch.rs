@@ -49,8 +49,8 @@ impl Watch {
         ports: Vec<PortRange>,
         token: [u8; 16],
     ) -> Self {
-        let (mut watch, wanted) =
-            (Self { seen: Arc::default(), workers: Vec::new() }, Wanted { ports, token });
+        let mut watch = Self { seen: Arc::default(), workers: Vec::new() };
+        let wanted = Wanted { ports, token };
         for device in devices.iter().take(MAX_DEVICES) {
             let started = workers.start(&WorkerRole::Selftest(device.clone()), &wanted, None);
             if let Err(error) = started.and_then(|worker| watch.follow(worker)) {
@@ -62,7 +62,8 @@ impl Watch {
     }
 
     fn follow(&mut self, worker: Worker) -> anyhow::Result<()> {
-        let (seen, Worker { commands, mut reports, listed }) = (Arc::clone(&self.seen), worker);
+        let seen = Arc::clone(&self.seen);
+        let Worker { commands, mut reports, listed } = worker;
         std::thread::Builder::new().name("selftest".to_owned()).spawn(move || {
             while let Ok((number, source)) = reports.receive() {
                 note(&mut seen.lock().unwrap_or_else(PoisonError::into_inner), number, source);

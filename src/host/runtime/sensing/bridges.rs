@@ -49,7 +49,8 @@ pub(super) fn follow(
     shared: &SensorState,
     start: impl Fn(BridgeSensor) -> io::Result<JoinHandle<()>>,
 ) {
-    let (mut revision, mut bridges) = (None, Vec::new());
+    let mut revision = None;
+    let mut bridges = Vec::new();
     let mut running: BTreeMap<String, (BridgeSensor, JoinHandle<()>)> = BTreeMap::new();
     while !shared.is_stopped() {
         std::thread::park_timeout(POLL_INTERVAL);

@@ -132,7 +132,8 @@ impl CallRecords {
             let Some(own) = entry(waiting, signal.hop.system.ip()) else { continue };
             if own.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
                 let size = size_of::<Signal>() + signal.text.len();
-                (own.bytes, *bytes) = (own.bytes + size, *bytes + size);
+                own.bytes = own.bytes + size;
+                *bytes = *bytes + size;
                 own.signals.push(signal);
             } else {
                 own.skipped = own.skipped.saturating_add(1);
@@ -182,7 +183,8 @@ impl CallRecords {
         settings: &RecordingSettings,
         now: Timestamp,
     ) -> Option<(Search, Vec<CallRecord>)> {
-        let (store, recordings) = (self.store(), self.recordings());
+        let store = self.store();
+        let recordings = self.recordings();
         let own = recordings
             .systems
             .get(&system)
@@ -193,7 +195,8 @@ impl CallRecords {
 
     /// Follows what has happened, and writes what is complete. Returns whether there was any.
     pub(crate) fn step(&self, step: Step) -> io::Result<bool> {
-        let (mut store, now) = (self.store(), step.now);
+        let mut store = self.store();
+        let now = step.now;
         let (harvests, left) = self.recordings().follow(step);
         let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else { return Ok(false) };
         let behind = self.recordings().behind(store);
@@ -296,7 +299,8 @@ impl Recordings {
 
 impl Recording {
     fn pending_records(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, PendingRecords, u64)> {
-        let (mut pending_records, skipped) = (self.ledger.pending_records(now), std::mem::take(&mut self.skipped));
+        let mut pending_records = self.ledger.pending_records(now);
+        let skipped = std::mem::take(&mut self.skipped);
         if !self.settings.keeps_calls() {
             self.trend = Trend::default();
             return None;

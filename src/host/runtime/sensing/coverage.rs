@@ -84,7 +84,8 @@ impl CoverageHints {
     /// Counts reports that were accepted.
     pub(crate) const fn count_reports(&mut self, new: u64, now: Timestamp) {
         if 0 < new {
-            (self.reports, self.last_report) = (self.reports.saturating_add(new), Some(now));
+            self.reports = self.reports.saturating_add(new);
+            self.last_report = Some(now);
         }
     }
 
@@ -256,7 +257,8 @@ mod tests {
 
     #[test]
     fn a_port_is_named_until_it_is_watched_or_silent() {
-        let (mut coverage_hints, mut policy) = (CoverageHints::default(), Policy::default());
+        let mut coverage_hints = CoverageHints::default();
+        let mut policy = Policy::default();
         let system = socket("192.0.2.1:5160");
         coverage_hints.note(&[Coverage::UnwatchedUdp(system), Coverage::UnwatchedTcp(system)], at(0));
         let warning = coverage_hints.ports_warning(&policy, at(7_199)).unwrap();

@@ -95,7 +95,8 @@ mod tests {
     #[test]
     fn a_sensor_that_does_not_read_loses_reports_and_delays_no_other_sensor() {
         let queues = GuestReportQueues::default();
-        let (stuck, reading) = (queues.subscribe(1), queues.subscribe(2));
+        let stuck = queues.subscribe(1);
+        let reading = queues.subscribe(2);
         for _ in 0..2 * MAX_WAITING {
             queues.offer(&report(1));
             assert_eq!(reading.try_iter().count(), 1);

@@ -65,7 +65,9 @@ impl Reader {
         for pair in log.pairs(now) {
             // Two entries may have the same time.
             let Some(until) = pair.phones_until.filter(|until| last_end <= *until) else { continue };
-            let (source, system, shared_port) = (pair.source, pair.system, pair.shared_port);
+            let source = pair.source;
+            let system = pair.system;
+            let shared_port = pair.shared_port;
             self.newest.0 = self.newest.0.max(until);
             let known_sources =
                 KnownSource { source, system, accounts: pair.accounts, shared_port, is_trunk: pair.is_trunk };

@@ -30,7 +30,8 @@ pub(crate) struct Partners {
 
 impl Partners {
     pub(crate) fn new(registered: RecentRegistrations) -> Self {
-        let (next_poll, next_reminder) = (Duration::ZERO, Duration::ZERO);
+        let next_poll = Duration::ZERO;
+        let next_reminder = Duration::ZERO;
         Self {
             registered,
             known: BTreeSet::new(),

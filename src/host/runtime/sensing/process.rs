@@ -84,7 +84,8 @@ struct Sensor {
 impl Sensor {
     fn new(link: Link, settings: Settings) -> io::Result<Self> {
         let Link { commands: from_host, reports: host } = link;
-        let ((queue, commands), has_commands) = (sync_channel(MAX_COMMANDS), Arc::new(AtomicBool::new(false)));
+        let (queue, commands) = sync_channel(MAX_COMMANDS);
+        let has_commands = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&has_commands);
         std::thread::Builder::new()
             .name("orders".to_owned())
@@ -183,7 +184,8 @@ impl Sensor {
         }
         if self.next_systems <= now.monotonic {
             self.next_systems = now.monotonic + SYSTEMS_INTERVAL;
-            let (active, flooded) = (self.engine.systems(now.wall), self.engine.flooded(now.wall));
+            let active = self.engine.systems(now.wall);
+            let flooded = self.engine.flooded(now.wall);
             self.host.send(&Report::Systems { active, flooded })?;
         }
         Ok(Due::Yes)
@@ -196,7 +198,8 @@ impl Sensor {
     }
 
     fn report_counts(&mut self, now: Timestamp) -> io::Result<()> {
-        let (auth_failures, registered) = (self.engine.drain_auth_failures(now), self.engine.drain_registered());
+        let auth_failures = self.engine.drain_auth_failures(now);
+        let registered = self.engine.drain_registered();
         if !auth_failures.is_empty() {
             self.host.send(&Report::AuthFailures(auth_failures))?;
         }
@@ -209,7 +212,8 @@ impl Sensor {
         }
         self.host.send(&Report::Service(self.engine.drain_activity()))?;
         self.report_signals(0)?;
-        let (statistics, tables) = (self.engine.statistics(), self.engine.tables().into_iter());
+        let statistics = self.engine.statistics();
+        let tables = self.engine.tables().into_iter();
         self.host.send(&Report::Counts(Counts {
             packets: statistics.packets,
             sip_messages: statistics.sip_messages,
@@ -266,7 +270,8 @@ fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow:
 }
 
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
-    let (mut frames, mut is_alarmed) = (0, false);
+    let mut frames = 0;
+    let mut is_alarmed = false;
     let mut watched = Watched { has_marks: false, ..sensor.watched.clone() };
     let mut next_filter = Duration::ZERO;
     let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
@@ -320,7 +325,8 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
     let mut log_throttle = LogThrottle::default();
     loop {
         if let Some(datagram) = listener.next()? {
-            let (now, mut refused) = (sensor.clocks.now(), None);
+            let now = sensor.clocks.now();
+            let mut refused = None;
             sensor.read(|engine, findings| match datagram.admit() {
                 Ok(report) => engine.hep(&report, now.wall, findings),
                 Err(why) => refused = Some(why),

@@ -89,7 +89,8 @@ pub(crate) fn start(
     match &config.sensor {
         SensorConfig::Off => {}
         SensorConfig::Playback(path) => {
-            let (relay, path) = (relay(WorkerRole::Playback), path.clone());
+            let relay = relay(WorkerRole::Playback);
+            let path = path.clone();
             thread("playback").spawn(move || relay.play_back(&path))?;
         }
         SensorConfig::Devices(devices) => {
@@ -223,8 +224,11 @@ impl Relay {
     /// Starts a process and serves it until its packets end.
     fn run(&mut self, file: Option<BorrowedFd<'_>>, subscriber: &mut Subscriber) -> anyhow::Result<()> {
         let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
-        let ((mut number, policy), now) = (shared.policy(), host.clocks.now().wall);
-        let (sensor, shared_by_sensors, mut reader) = (self.number, Arc::clone(&self.shared_by_sensors), Reader::default());
+        let (mut number, policy) = shared.policy();
+        let now = host.clocks.now().wall;
+        let sensor = self.number;
+        let shared_by_sensors = Arc::clone(&self.shared_by_sensors);
+        let mut reader = Reader::default();
         let mut sensor_update = || {
             let mut sensor_update = reader.read(&host.views().known_sources, host.clocks.now().wall);
             sensor_update.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
@@ -244,7 +248,8 @@ impl Relay {
         };
         let Worker { commands, reports, .. } = &mut workers.start(&self.role, &settings, file)?;
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
-        let (commands, has_ended) = (&Mutex::new(commands), &AtomicBool::new(false));
+        let commands = &Mutex::new(commands);
+        let has_ended = &AtomicBool::new(false);
         let guest_reports = self.device().map(|_| shared.guest_reports.subscribe(sensor));
         std::thread::scope(|threads| {
             let policy = || {
@@ -277,7 +282,8 @@ impl Relay {
 
     fn follow(&mut self, report: Report) {
         let SensorTools { host, shared, actuator, .. } = &self.tools;
-        let (device, now) = (self.device(), host.clocks.now().wall);
+        let device = self.device();
+        let now = host.clocks.now().wall;
         let duplicates = || lock(&self.shared_by_sensors.duplicates);
         match report {
             Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
@@ -420,7 +426,8 @@ impl Relay {
         let tables = counts.tables.drain(..).take(MAX_TABLES);
         let tables = tables.map(|(name, held, capacity)| (name, Fill { held, capacity }));
         monitoring.set_tables(&self.name(), tables.collect());
-        (self.counts, self.missed) = (counts, missed);
+        self.counts = counts;
+        self.missed = missed;
     }
 }
 

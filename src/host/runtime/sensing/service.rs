@@ -83,7 +83,8 @@ impl ServiceState {
     pub(super) fn save(&self) {
         let mut file = lock(&self.file);
         let Some(file) = file.as_mut() else { return };
-        let (directory, bytes) = (DataDirectory::open(&file.directory), self.tracker().save());
+        let directory = DataDirectory::open(&file.directory);
+        let bytes = self.tracker().save();
         let Some(bytes) = bytes else {
             if std::mem::take(&mut file.bytes) != 0 {
                 directory.remove(FILE);
@@ -94,7 +95,8 @@ impl ServiceState {
         if let (Err(error), false) = (&written, file.has_failed) {
             tracing::warn!(%error, "cannot save phones and calls; they will be unknown after a restart");
         }
-        (file.bytes, file.has_failed) = (bytes.len(), written.is_err());
+        file.bytes = bytes.len();
+        file.has_failed = written.is_err();
     }
 }
 

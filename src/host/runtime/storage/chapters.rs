@@ -140,7 +140,8 @@ impl ChapterWorker {
                 tracing::info!(upto = %order.upto, chapters, "attack data erased");
             }
             ChapterRequest::Fetch(order) => {
-                let (from, at) = (order.from, order.at);
+                let from = order.from;
+                let at = order.at;
                 let fetched = self.fetch(order);
                 match &fetched {
                     Ok(_) => tracing::info!(%from, %at, chapters = order.seals.len(), "chapters fetched"),
@@ -198,7 +199,8 @@ impl ChapterWorker {
 
     /// Fetches a snapshot from the first host that has it.
     fn fetch(&self, order: &FetchOrder) -> anyhow::Result<Input> {
-        let (mut fetcher, mut failure) = (Fetcher::default(), anyhow!("no other host answers"));
+        let mut fetcher = Fetcher::default();
+        let mut failure = anyhow!("no other host answers");
         for mut repair_source in (Others { worker: self, first: Some(order.from) }).each() {
             failure = loop {
                 match fetcher.step(&self.history, order, &mut *repair_source) {

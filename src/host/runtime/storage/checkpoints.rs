@@ -124,7 +124,8 @@ fn checkpoint_status(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
 
 impl CheckpointWorker {
     fn run(mut self, commands: &Receiver<Command>) {
-        let (mut rested, mut next) = (Instant::now(), Instant::now() + SECONDS);
+        let mut rested = Instant::now();
+        let mut next = Instant::now() + SECONDS;
         loop {
             match commands.recv_timeout(self.pause()) {
                 Ok(Command::Rebuild) => self.rebuild(commands),

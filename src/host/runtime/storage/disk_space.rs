@@ -37,7 +37,8 @@ impl Space {
 /// Starts the thread. It also makes the reserve, so that a start need not wait for that.
 pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
     let space = Space::default();
-    let (told, data) = (space.clone(), data.to_owned());
+    let told = space.clone();
+    let data = data.to_owned();
     let poll = move || {
         let limits = SpaceLimits::default();
         let reserve = Reserve::new(Arc::new(StdDisk), &data, limits);

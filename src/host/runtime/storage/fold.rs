@@ -122,7 +122,10 @@ fn read<D: Disk>(
     may_stop: &dyn Fn() -> bool,
     mut give: impl FnMut(Block),
 ) -> anyhow::Result<FoldSummary> {
-    let (mut seen, mut block, mut bytes, mut before) = (FoldSummary::default(), Block::new(), 0, from);
+    let mut seen = FoldSummary::default();
+    let mut block = Block::new();
+    let mut bytes = 0;
+    let mut before = from;
     for entry in history.iter(from.next(), upto.next()) {
         let entry = entry.context("read committed entries")?;
         if let Some(envelope) = foldable(&entry)? {

@@ -91,7 +91,9 @@ struct Progress {
 /// Starts the thread. It ends with the process.
 pub(crate) fn start(host: Arc<HostHandle>) -> std::io::Result<HistoryCache> {
     let history = host.history();
-    let (cache, wanted, done) = (Mutex::default(), Condvar::new(), watch::Sender::new(()));
+    let cache = Mutex::default();
+    let wanted = Condvar::new();
+    let done = watch::Sender::new(());
     let library = HistoryCache(Arc::new(Inner { cache, wanted, done, host }));
     let own = library.clone();
     let run = move || {
@@ -105,7 +107,8 @@ pub(crate) fn start(host: Arc<HostHandle>) -> std::io::Result<HistoryCache> {
 impl HistoryCache {
     /// The read models at a moment, if they can be had within [`PATIENCE`].
     pub(crate) async fn find(&self, at: IndexOrTime) -> Result<Past, PastError> {
-        let (last, now) = (*self.0.host.state.applied.borrow(), self.0.host.clocks.now().wall);
+        let last = *self.0.host.state.applied.borrow();
+        let now = self.0.host.clocks.now().wall;
         check_reached(at, last, now)?;
         let mut done = self.0.done.subscribe();
         let found = async {
@@ -127,7 +130,8 @@ impl HistoryCache {
     /// The answer for a moment, if it is known; `None`: the thread will find out.
     fn known_answer(&self, at: IndexOrTime) -> Option<Result<Past, PastError>> {
         let forgotten = self.0.host.views().forgotten();
-        let (mut cache, now) = (self.cache(), Instant::now());
+        let mut cache = self.cache();
+        let now = Instant::now();
         cache.forget(now, &forgotten);
         if let Some(kept) = cache.kept.iter().find(|kept| kept.at == at) {
             return Some(Ok(kept.past.clone()));
@@ -191,7 +195,8 @@ impl HistoryCache {
         };
         let applied = *self.0.host.state.applied.borrow();
         let mut views = self.nearest(history, at);
-        let (from, since) = (views.applied(), Instant::now());
+        let from = views.applied();
+        let since = Instant::now();
         let index = match at {
             IndexOrTime::Index(index) => index,
             IndexOrTime::Time(time) => accepted_after(history, time, from, applied).map_err(unreadable)?,
@@ -227,7 +232,8 @@ impl HistoryCache {
             IndexOrTime::Time(wanted) => accepted_at <= wanted,
         };
         let cached = self.cache().take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
-        let (applied, held) = (*self.0.host.state.applied.borrow(), self.0.host.views().attacks.parts());
+        let applied = *self.0.host.state.applied.borrow();
+        let held = self.0.host.views().attacks.parts();
         let saved = state::newest(history, &held, |saved| {
             cached.applied() < saved.last && saved.last <= applied && is_before(saved.last, saved.at)
         });

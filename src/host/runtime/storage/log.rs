@@ -52,7 +52,8 @@ pub(crate) fn open(
     founders: ConfState,
     repair_sources: &mut dyn RecordSources,
 ) -> anyhow::Result<(Wal<StdDisk>, Restored)> {
-    let (disk, directory) = (Arc::new(StdDisk), DataDirectory::open(data));
+    let disk = Arc::new(StdDisk);
+    let directory = DataDirectory::open(data);
     let incarnation = directory.incarnation()?;
     let opened = match Wal::open(Arc::clone(&disk), data, setup(incarnation)) {
         Err(RecoverError::Corrupt(_) | RecoverError::Suspect(_)) => {

@@ -46,14 +46,16 @@ impl LogSearch {
 
     /// Finds entries; see [`api::ports::Reads::entries`].
     pub(crate) async fn find(&self, query: EntryQuery) -> Result<EntriesFound, PastError> {
-        let (last, now) = (*self.host.state.applied.borrow(), self.host.clocks.now().wall);
+        let last = *self.host.state.applied.borrow();
+        let now = self.host.clocks.now().wall;
         query.at.map_or(Ok(()), |at| check_reached(at, last, now))?;
         self.read(move |history| search(history, &query, last)).await
     }
 
     /// Runs back-tests; see [`api::ports::Reads::backtest`].
     pub(crate) async fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> Result<Backtested, PastError> {
-        let (last, now) = (*self.host.state.applied.borrow(), self.host.clocks.now().wall);
+        let last = *self.host.state.applied.borrow();
+        let now = self.host.clocks.now().wall;
         check_reached(since, last, now)?;
         self.read(move |history| judge(history, tests, since, last, now)).await
     }
@@ -120,7 +122,8 @@ fn judge<D: Disk>(
 ) -> anyhow::Result<Backtested> {
     let least = LogIndex::new(last.get().saturating_sub(MOST_JUDGED - 1));
     let begin = first_since(history, since, last)?.max(least);
-    let (mut first, mut until) = (None, now);
+    let mut first = None;
+    let mut until = now;
     for entry in decoded(history, begin, last) {
         let (index, envelope) = entry?;
         tests.iter_mut().for_each(|test| test.fold(index, &envelope));
@@ -159,7 +162,8 @@ fn newest<D: Disk>(
 ) -> anyhow::Result<Entries> {
     let seals = log.seals();
     let mut found = Vec::new();
-    let (mut upto, least) = (end, end.get().saturating_sub(MOST_READ));
+    let mut upto = end;
+    let least = end.get().saturating_sub(MOST_READ);
     while begin <= upto && least < upto.get() && found.len() < query.most {
         let chapter = seals.partition_point(|seal| seal.last.index < upto);
         let first = seals.get(chapter).map(|seal| seal.first.index).filter(|first| *first <= upto);

@@ -116,7 +116,8 @@ pub(super) fn send_file(socket: &UnixStream, number: u16, file: Option<BorrowedF
 /// Receives what [`send_file`] has sent.
 pub(super) fn receive_file(socket: &UnixStream) -> io::Result<(u16, Option<OwnedFd>)> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
-    let (mut control, mut number) = (RecvAncillaryBuffer::new(&mut space), [0; 2]);
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    let mut number = [0; 2];
     let receive =
         || recvmsg(socket, &mut [IoSliceMut::new(&mut number)], &mut control, RecvFlags::CMSG_CLOEXEC);
     if rustix::io::retry_on_intr(receive)?.bytes < number.len() {
@@ -137,7 +138,8 @@ mod tests {
 
     #[test]
     fn a_file_and_messages_arrive_in_order_and_the_end_is_named() {
-        let ((ours, theirs), (passed, mut kept)) = (UnixStream::pair().unwrap(), UnixStream::pair().unwrap());
+        let (ours, theirs) = UnixStream::pair().unwrap();
+        let (passed, mut kept) = UnixStream::pair().unwrap();
         let mut sender = Sender::new(ours);
         sender.send_file(Some(passed.as_fd())).unwrap();
         sender.send(&("one", 2_u8)).unwrap();

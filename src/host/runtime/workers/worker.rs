@@ -82,7 +82,8 @@ impl Starting {
         let socket = begin(role.name())?;
         let (_, file) = channel::receive_file(&socket)?;
         let mut commands = Receiver::of_host(socket.try_clone()?);
-        let (settings, channel) = (commands.receive()?, socket.as_raw_fd());
+        let settings = commands.receive()?;
+        let channel = socket.as_raw_fd();
         let host = Link { commands, reports: Sender::new(socket) };
         Ok((Self { role: role.clone(), channel, host, file }, settings))
     }

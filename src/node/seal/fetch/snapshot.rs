@@ -68,7 +68,8 @@ impl Fetcher {
                 seal.chapter
             );
         }
-        let (seals, state) = (std::mem::take(&mut self.seals), self.state.take().map(|(_, state)| state));
+        let seals = std::mem::take(&mut self.seals);
+        let state = self.state.take().map(|(_, state)| state);
         Ok(Some(Input::Fetched { index: order.at.index, seals, state }))
     }
 }

@@ -35,7 +35,8 @@ pub(crate) fn state<D: Disk>(
 ) -> anyhow::Result<(Header, Folded)> {
     let (disk, data) = history.place();
     let mut fetch = || {
-        let (file, mut offset) = (state::stage(disk, data)?, 0);
+        let file = state::stage(disk, data)?;
+        let mut offset = 0;
         loop {
             let part = repair_source.file(name.chapter, name.extension(), offset)?;
             file.write_at(offset, &part.data)?;
@@ -62,7 +63,8 @@ pub(crate) fn state_of_a_voter<D: Disk>(
     repair_sources: &mut dyn RepairSources,
     upto: LogIndex,
 ) -> Option<Header> {
-    let (voters, mut seals) = (voters(history), history.seals().ok()?);
+    let voters = voters(history);
+    let mut seals = history.seals().ok()?;
     seals.retain(|seal| seal.last.index <= upto);
     repair_sources.each().filter(|repair_source| voters.contains(&repair_source.host())).find_map(|mut repair_source| {
         offered(&mut *repair_source).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {

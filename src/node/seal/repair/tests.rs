@@ -52,7 +52,8 @@ impl RepairSource for Folder {
 
 #[test]
 fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
-    let (own, peer) = (Host::new("back-own"), Host::new("back-peer"));
+    let own = Host::new("back-own");
+    let peer = Host::new("back-peer");
     for (chapter, name) in (1..=3).flat_map(|chapter| chapter::file_names().map(move |name| (chapter, name)))
     {
         let path = directory(&own, chapter).join(name);
@@ -71,7 +72,8 @@ fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
 
 #[test]
 fn chapters_that_are_gone_come_back_by_what_the_log_names() {
-    let (own, peer) = (Host::new("gone-own"), Host::new("gone-peer"));
+    let own = Host::new("gone-own");
+    let peer = Host::new("gone-peer");
     for gone in [vec![2], vec![1, 2], vec![1, 2, 3]] {
         gone.iter().for_each(|chapter| fs::remove_dir_all(directory(&own, *chapter)).unwrap());
         own.repair(&mut Others(vec![peer.data.clone()])).unwrap();
@@ -81,7 +83,8 @@ fn chapters_that_are_gone_come_back_by_what_the_log_names() {
 
 #[test]
 fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
-    let (own, liar) = (Host::new("refused-own"), Host::new("refused-liar"));
+    let own = Host::new("refused-own");
+    let liar = Host::new("refused-liar");
     let path = directory(&own, 2).join("control.zst");
     let damaged = flipped(&fs::read(&path).unwrap());
     fs::write(&path, &damaged).unwrap();
@@ -94,8 +97,10 @@ fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
 
 #[test]
 fn a_file_counts_as_erased_only_if_the_other_host_noted_that() {
-    let (own, peer) = (Host::new("erased-own"), Host::new("erased-peer"));
-    let (here, there) = (directory(&own, 1).join("attack.zst"), directory(&peer, 1).join("attack.zst"));
+    let own = Host::new("erased-own");
+    let peer = Host::new("erased-peer");
+    let here = directory(&own, 1).join("attack.zst");
+    let there = directory(&peer, 1).join("attack.zst");
     fs::remove_file(&here).unwrap();
     let kept = fs::read(&there).unwrap();
     fs::remove_file(&there).unwrap();
@@ -110,7 +115,8 @@ fn a_file_counts_as_erased_only_if_the_other_host_noted_that() {
 
 #[test]
 fn what_is_erased_here_does_not_come_back() {
-    let (own, peer) = (Host::new("kept-own"), Host::new("kept-peer"));
+    let own = Host::new("kept-own");
+    let peer = Host::new("kept-peer");
     chapter::erase(&StdDisk, &own.data, ChapterNumber::new(1)).unwrap();
     let path = directory(&own, 1).join("control.zst");
     fs::write(&path, flipped(&fs::read(&path).unwrap())).unwrap();
@@ -167,7 +173,8 @@ impl Host {
         let recorded = Recorded { observed_at: at, salt: Salt::default(), event };
         let envelope =
             Envelope { command: CommandId::new([9; 16]), origin, accepted_at: at, events: vec![recorded] };
-        let (index, term) = (LogIndex::new(self.last + 1), Term::new(1));
+        let index = LogIndex::new(self.last + 1);
+        let term = Term::new(1);
         let entry = LogEntry { index, term, kind: EntryKind::Normal, data: envelope.encode().unwrap() };
         self.wal
             .append(&Batch {

@@ -104,7 +104,8 @@ fn compare_customers(folder: &std::path::Path, frames: u32, rounds: u32) -> anyh
     }
     for (name, candidate) in &costs {
         let ratio = median(candidate.iter().zip(&costs["none"]).map(|(candidate, none)| candidate / none).collect());
-        let (cost, ratio) = (median(candidate.clone()).round(), (100.0 * ratio).round() / 100.0);
+        let cost = median(candidate.clone()).round();
+        let ratio = (100.0 * ratio).round() / 100.0;
         println!("{}", json!({ "bench": "partitions", "figure": name, "frame_ns": cost, "beside_none": ratio }));
     }
     Ok(())
@@ -162,7 +163,9 @@ fn send(ebpf: &mut Ebpf, frames: u32) -> anyhow::Result<f64> {
 }
 
 fn try_to_send(ebpf: &mut Ebpf, frames: u32) -> anyhow::Result<f64> {
-    let (before, started, frame) = (received()?, spent()?, frame());
+    let before = received()?;
+    let started = spent()?;
+    let frame = frame();
     let options = TestRunOptions { data_in: Some(&frame), repeat: frames, ..TestRunOptions::new() };
     let sender: &mut SchedClassifier = ebpf.program_mut("sender").context("the sender")?.try_into()?;
     sender.test_run(options)?;

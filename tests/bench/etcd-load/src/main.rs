@@ -38,9 +38,12 @@ fn main() -> anyhow::Result<()> {
     let [address, clients, puts, seconds, connections] = arguments.as_slice() else {
         bail!("usage: etcd-load ADDRESS CLIENTS PUTS-PER-REQUEST SECONDS CONNECTIONS");
     };
-    let (address, span) = (address.parse()?, Duration::from_secs_f64(seconds.parse()?));
+    let address = address.parse()?;
+    let span = Duration::from_secs_f64(seconds.parse()?);
     let started = Instant::now() + WARM_UP;
-    let (clients, puts, connections) = (clients.parse()?, puts.parse()?, connections.parse()?);
+    let clients = clients.parse()?;
+    let puts = puts.parse()?;
+    let connections = connections.parse()?;
     let load = Load { clients, puts, connections, started, ended: started + span };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut times = runtime.block_on(run(address, load))?;

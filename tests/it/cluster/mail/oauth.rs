@@ -13,7 +13,8 @@ use crate::support::wait_until;
 
 /// Sets the server with a secret, or with the stored one, and returns what the command says.
 fn set(cluster: &Cluster, server: &SmtpServer, options: &str, secret: Option<&str>) -> String {
-    let (port, file) = (server.ports[1], server.file("secret"));
+    let port = server.ports[1];
+    let file = server.file("secret");
     let mut line =
         format!("mail set --host 127.0.0.1 --port {port} --user pbx@example.net --from {NOC} {options}");
     if let Some(secret) = secret {

@@ -36,10 +36,8 @@ impl SmtpServer {
         assert!(Path::new(PYTHON).exists(), "aiosmtpd is missing: run scripts/setup.sh test");
         let folder = Scratch::new("smtp");
         // As `openssl req -x509` makes it, the certificate is its own authority.
-        let (mut wanted, key) = (
-            rcgen::CertificateParams::new([address.to_owned()]).unwrap(),
-            rcgen::KeyPair::generate().unwrap(),
-        );
+        let mut wanted = rcgen::CertificateParams::new([address.to_owned()]).unwrap();
+        let key = rcgen::KeyPair::generate().unwrap();
         wanted.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         fs::write(
             folder.path().join("both.pem"),

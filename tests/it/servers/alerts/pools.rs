@@ -88,7 +88,8 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
     site.lab.start_engine_service(Host1, false);
     site.run("storage init --kind qcow2 --loop 256M");
     site.run("network add LAN 10.77.0.0/24 --bridge br0");
-    let (disk, mut bytes) = (site.folder.path().join("disk").display().to_string(), vec![0; 16 << 20]);
+    let disk = site.folder.path().join("disk").display().to_string();
+    let mut bytes = vec![0; 16 << 20];
     bytes[..WRITER.len()].copy_from_slice(WRITER);
     bytes[510..512].copy_from_slice(b"\x55\xaa");
     fs::write(&disk, bytes).unwrap();

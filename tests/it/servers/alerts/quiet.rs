@@ -30,7 +30,8 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     let _phones = [("10.77.0.20", 41_000), ("10.77.0.22", 42_000)]
         .map(|(address, first_port)| Phones::from_port(&site, address, first_port));
     let minutes = env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().expect("a number of minutes"));
-    let (start, mut steps) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut steps = 0;
     while steps == 0 || start.elapsed() < Duration::from_secs(60 * minutes) {
         steps += round(&mut site);
         let alerts = site.lab.rows("alerts --all");

@@ -52,9 +52,10 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
     assert!(lab.when_repository_is_free("backup dataset check cloud"));
     let mut prng = Prng::new(number_in("PALISADE_SEED", 1));
     for round in 0..number_in("PALISADE_DAMAGE_ROUNDS", 1) as usize {
-        let (which, place) = (prng.next_u64() as usize, prng.next_u64() as usize);
-        let (folder, harm) =
-            (["data", "index", "snapshots"][round % 3], ["change", "cut", "remove"][round / 3 % 3]);
+        let which = prng.next_u64() as usize;
+        let place = prng.next_u64() as usize;
+        let folder = ["data", "index", "snapshots"][round % 3];
+        let harm = ["change", "cut", "remove"][round / 3 % 3];
         let files = files_in(&repository.join(folder));
         let file = &files[which % files.len()];
         let mut bytes = fs::read(file).unwrap();

@@ -26,7 +26,8 @@ impl RestServer {
     /// The server has one user, whose name is also its password. With `reader`, its folder is mounted read-only.
     pub(in crate::servers) fn start(lab: &Lab, user: &str) -> Self {
         let folder = lab.cluster.data(Host1).with_file_name("rest");
-        let (keys, users) = (folder.with_extension("env"), folder.with_extension("users"));
+        let keys = folder.with_extension("env");
+        let users = folder.with_extension("users");
         fs::create_dir_all(&folder).unwrap();
         fs::write(&keys, format!("RESTIC_REST_USERNAME={user}\nRESTIC_REST_PASSWORD={user}\n")).unwrap();
         let hash =

@@ -102,14 +102,16 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
     };
     lab.cluster.network.shape(ELSEWHERE, LINK_MBPS).unwrap();
     let number = |name, usual| std::env::var(name).map_or(usual, |text: String| text.parse().unwrap());
-    let (mut state, rounds): (u64, u64) = (number("PALISADE_SEED", 42), number("PALISADE_KILL_ROUNDS", 10));
+    let mut state: u64 = number("PALISADE_SEED", 42);
+    let rounds: u64 = number("PALISADE_KILL_ROUNDS", 10);
     for (_, fault) in
         (0..rounds).zip([Cut, KillSite, KillEngineOfSite, KillSource, Stall].into_iter().cycle())
     {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let at = (state >> 33) % (NOISE_MIB << 20);
         write_noise(&lab);
-        let (before, known) = (lab.received_bytes(ELSEWHERE), newest_copy(&lab)["id"].clone());
+        let before = lab.received_bytes(ELSEWHERE);
+        let known = newest_copy(&lab)["id"].clone();
         output_of(lab.command(Host1, "replication run geo --no-wait").stderr(Stdio::null()));
         wait_for(2, "the task begins", || newest_copy(&lab)["id"] != known);
         wait_for(2, "the transfer reaches its place", || before + at <= lab.received_bytes(ELSEWHERE));

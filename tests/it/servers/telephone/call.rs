@@ -64,7 +64,8 @@ impl Call {
 
     pub(super) fn to_the_echo_of(server: IpAddr, account: u32) -> Self {
         let bind = || UdpSocket::bind((Office.ipv4().unwrap(), 0)).unwrap();
-        let (socket, media) = (bind(), bind());
+        let socket = bind();
+        let media = bind();
         socket.connect((server, 5060)).unwrap();
         socket.set_read_timeout(Some(REPEAT)).unwrap();
         let id = format!("call-{}", CALLS.fetch_add(1, SeqCst));
@@ -72,7 +73,9 @@ impl Call {
         media.connect((server, dialog.invite(media.local_addr().unwrap()))).unwrap();
         media.set_read_timeout(Some(REPEAT)).unwrap();
         let sound = Arc::new(Sound::default());
-        let (speaking, listening, ear) = (Arc::clone(&sound), Arc::clone(&sound), media.try_clone().unwrap());
+        let speaking = Arc::clone(&sound);
+        let listening = Arc::clone(&sound);
+        let ear = media.try_clone().unwrap();
         thread::spawn(move || listening.listen(&ear));
         thread::spawn(move || speaking.speak(&media));
         Self { dialog, sound }
@@ -129,7 +132,8 @@ impl Sound {
     }
 
     fn listen(&self, media: &UdpSocket) {
-        let (mut heard, mut last) = ([0; 2_048], Instant::now());
+        let mut heard = [0; 2_048];
+        let mut last = Instant::now();
         while !self.stop.wait(Duration::ZERO) {
             let Ok(length) = media.recv(&mut heard) else { continue };
             let (mut longest, now) = (self.longest_gap.lock().unwrap(), Instant::now());
@@ -152,7 +156,8 @@ fn samples(number: [u8; 4]) -> Vec<u8> {
 impl Dialog {
     /// Sets the call up, and returns the guest's port for RTP.
     fn invite(&mut self, media: SocketAddr) -> u16 {
-        let (address, port) = (media.ip(), media.port());
+        let address = media.ip();
+        let port = media.port();
         let offer = format!(
             "v=0\r\no=- 1 1 IN IP4 {address}\r\ns=-\r\nc=IN IP4 {address}\r\nt=0 0\r\nm=audio {port} RTP/AVP 0\r\n"
         );
@@ -183,7 +188,9 @@ impl Dialog {
         }
         let branch = format!("z9hG4bK-{}-{}", self.id, self.cseq);
         let request = finish(self.request(method, &branch)).build();
-        let (mut heard, mut answer, mut is_due) = ([0; 4_096], Vec::new(), true);
+        let mut heard = [0; 4_096];
+        let mut answer = Vec::new();
+        let mut is_due = true;
         wait(&format!("{method} is answered"), || {
             if is_due {
                 let _lost = self.socket.send(&request);
@@ -206,7 +213,8 @@ impl Dialog {
     }
 
     fn request(&self, method: &str, branch: &str) -> Request {
-        let (Self { account, id, to, cseq, .. }, local) = (self, self.socket.local_addr().unwrap());
+        let Self { account, id, to, cseq, .. } = self;
+        let local = self.socket.local_addr().unwrap();
         Request::new(method, &uri())
             .header("Via", format!("SIP/2.0/UDP {local};branch={branch};rport"))
             .header("Max-Forwards", "70")

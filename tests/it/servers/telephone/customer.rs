@@ -44,7 +44,8 @@ pub(super) struct CustomerWorkload {
 impl CustomerWorkload {
     /// Returns when the guest has booted and serves a call.
     pub(super) fn arrive() -> Self {
-        let (registrations, phones) = (<[Arc<AtomicU64>; 3]>::default(), <[Stop; 3]>::default());
+        let registrations = <[Arc<AtomicU64>; 3]>::default();
+        let phones = <[Stop; 3]>::default();
         for ((account, count), stop) in ACCOUNTS.into_iter().zip(registrations.clone()).zip(phones.clone()) {
             thread::spawn(move || {
                 office::run(&phone(account), &stop, |stats| {
@@ -52,7 +53,8 @@ impl CustomerWorkload {
                 })
             });
         }
-        let (writer, (acknowledge, acknowledged)) = (Stop::new(), mpsc::channel());
+        let writer = Stop::new();
+        let (acknowledge, acknowledged) = mpsc::channel();
         let stop = writer.clone();
         thread::spawn(move || database::write_rows(&stop, &acknowledge));
         let mut customer =

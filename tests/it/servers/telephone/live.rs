@@ -67,11 +67,13 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
         return;
     };
     let folder = Scratch::new("cloud");
-    let (key, user_data) = (folder.path().join("key"), folder.path().join("user-data"));
+    let key = folder.path().join("key");
+    let user_data = folder.path().join("user-data");
     output_of(Command::new("ssh-keygen").args(["-q", "-N", "", "-t", "ed25519", "-f"]).arg(&key));
     fs::write(&user_data, USER_DATA).unwrap();
     let firmware = std::env::var("PALISADE_FIRMWARE").unwrap_or_else(|_| "bios".to_owned());
-    let (public, user_data) = (key.with_extension("pub"), user_data.display());
+    let public = key.with_extension("pub");
+    let user_data = user_data.display();
     let more = format!(
         "--memory 768M --disk 2G --firmware {firmware} --ssh-key {} --user-data {user_data}",
         public.display()
@@ -116,8 +118,8 @@ struct BareQemu<'a> {
 impl<'a> BareQemu<'a> {
     /// With `is_target` it waits for a machine, and has an empty disk.
     fn start(lab: &'a Lab, place: DemoNamespace, is_target: bool) -> Self {
-        let (folder, guest) =
-            (Scratch::new(&format!("bare-{place}")), Path::new(TOOLS).join("reference-machine"));
+        let folder = Scratch::new(&format!("bare-{place}"));
+        let guest = Path::new(TOOLS).join("reference-machine");
         let disk =
             if is_target { "qemu-img create -q -f qcow2 disk.qcow2 768M" } else { "cp $0/disk.qcow2 ." };
         let incoming = if is_target { "-incoming tcp:0.0.0.0:4444" } else { "" };
@@ -213,8 +215,8 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
         let mut bare = BareQemu::start(&lab, Host1, false);
         let [mut own, mut theirs] = [Vec::new(), Vec::new()];
         for round in 0..ROUNDS {
-            let (call, line) =
-                (Call::to_the_echo(100), format!("server move pbx --to host{} --live", 2 - round % 2));
+            let call = Call::to_the_echo(100);
+            let line = format!("server move pbx --to host{} --live", 2 - round % 2);
             own.push(call.longest_gap_during(|| drop(lab.run(&line))));
             call.hang_up();
             lab.settle();

@@ -150,7 +150,8 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
 /// Registers a real phone in the office, and has `pbx` of this host's cluster call it. An
 /// account has one contact, so it is none of the customer's own.
 pub(super) fn ring_a_phone(lab: &Lab, at: DemoNamespace) {
-    let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("103"));
+    let folder = Scratch::new("phone");
+    let password = traffic::registrar::password_of("103");
     let config = "net_interface 10.77.0.50\nmodule_path /usr/lib/baresip/modules\nmodule g711.so\nmodule_app account.so\nmodule_app menu.so\n";
     fs::write(folder.path().join("config"), config).unwrap();
     fs::write(folder.path().join("accounts"), format!("<sip:103@{PBX}>;auth_pass={password}\n")).unwrap();

@@ -87,8 +87,8 @@ fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
     if !store.is_machine {
         lab.run("storage init --kind qcow2");
     }
-    let (kernel, init) =
-        (Path::new(TOOLS).join("guest-kernel"), Path::new(TOOLS).join("../../tests/guest/initrd.sh"));
+    let kernel = Path::new(TOOLS).join("guest-kernel");
+    let init = Path::new(TOOLS).join("../../tests/guest/initrd.sh");
     output_of(Command::new("sh").args(["-c", PACK_MACHINE]).args([kernel, init]).current_dir(folder));
     lab.run(&format!("{line} --memory 160M --engine qemu --allow-emulation --image {}", folder.display()));
 }
@@ -96,7 +96,8 @@ fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
 /// Runs the neighbour's script, and returns what it has printed.
 fn do_the_worst(lab: &Lab, is_machine: bool) -> String {
     let sink = TcpListener::bind((Office.ipv4().unwrap(), 0)).unwrap();
-    let (address, mac) = (sink.local_addr().unwrap(), lab.server("pbx")["mac"].clone());
+    let address = sink.local_addr().unwrap();
+    let mac = lab.server("pbx")["mac"].clone();
     let flood = thread::spawn(move || io::copy(&mut sink.accept()?.0, &mut io::sink()));
     let script = format!(
         "LASTS={} FILE={} SINK={} PORT={} IPV4={PBX} IPV6={PBX_IPV6} MAC={mac}\n{SCRIPT}",

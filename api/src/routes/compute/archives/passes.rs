@@ -134,7 +134,8 @@ pub(super) async fn settle(
     arrival: &ImportResult,
     Choices { nic, has_memory }: Choices,
 ) -> StartedTask {
-    let (started, mut moved) = (await_task(app, started, TASK_WAIT).await, shown(arrival));
+    let started = await_task(app, started, TASK_WAIT).await;
+    let mut moved = shown(arrival);
     let Some(server) = started.server.as_deref().and_then(ServerId::parse) else { return started };
     let steps = CommandSequence { app, write, server };
     if let Some(wanted) = nic {
@@ -189,7 +190,8 @@ struct PassQuery {
 pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
     let PassQuery { changes: has_changes } = call.query()?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let (server, label) = (visit.server(), check_server(&visit.app, visit.server())?);
+    let server = visit.server();
+    let label = check_server(&visit.app, visit.server())?;
     if let Some(label) = &label {
         CommandSequence { app: &visit.app, write: call.write()?, server }.snapshot(label).await?;
     }

@@ -118,7 +118,8 @@ pub(super) async fn ask(
     question: CallQuestion,
 ) -> Result<CallAnswer, ApiError> {
     call.catch_up_with_log().await;
-    let (app, _slot) = (Arc::clone(&call.app), call.stream_slot()?);
+    let app = Arc::clone(&call.app);
+    let _slot = call.stream_slot()?;
     let limit =
         if let CallQuestion::List(filter) = &question { Some(filter.limit.saturating_sub(1)) } else { None };
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
@@ -148,7 +149,8 @@ pub(super) async fn ask(
 /// A long list is asked for in pages.
 async fn gather(app: &App, rights: &Rights, systems: &Systems, question: &CallQuestion) -> CallAnswer {
     let CallQuestion::List(filter) = question else { return ask_hosts(app, rights, systems, question).await };
-    let (mut page, mut all) = (filter.clone(), CallAnswer::default());
+    let mut page = filter.clone();
+    let mut all = CallAnswer::default();
     loop {
         page.limit = MAX_ASKED.min(filter.limit - all.calls.len());
         let mut answer = ask_hosts(app, rights, systems, &CallQuestion::List(page.clone())).await;
@@ -171,8 +173,8 @@ async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &Cal
         }
     }));
     let answers = answers.await;
-    let (views, has_messages) =
-        (app.ports.reads.views(), matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..)));
+    let views = app.ports.reads.views();
+    let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
     let name = |host| {
         views.hosts.get(host).filter(|_| rights.has(Privilege::HostRead)).map(|row| row.name.visible())
     };
@@ -212,8 +214,8 @@ fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<
 
 /// One gap for each lost host, from the earliest of its times to the latest.
 fn joined<'a>(lacks: impl Iterator<Item = &'a (HostId, CallGap)>) -> impl Iterator<Item = (HostId, CallGap)> {
-    let (mut all, text) =
-        (BTreeMap::<HostId, CallGap>::new(), |time: &Option<Time>| time.clone().map(|time| time.0));
+    let mut all = BTreeMap::<HostId, CallGap>::new();
+    let text = |time: &Option<Time>| time.clone().map(|time| time.0);
     for (host, gap) in lacks {
         let known = all.entry(*host).or_insert_with(|| gap.clone());
         known.since = text(&known.since).min(text(&gap.since)).map(Time);
@@ -229,7 +231,9 @@ fn merge(
     answers: Vec<(HostId, Option<CallAnswer>)>,
     is_server: bool,
 ) -> CallAnswer {
-    let (mut all, mut seen_by, mut copies) = (CallAnswer::default(), BTreeMap::new(), BTreeMap::new());
+    let mut all = CallAnswer::default();
+    let mut seen_by = BTreeMap::new();
+    let mut copies = BTreeMap::new();
     for (host, answer) in answers {
         let CallAnswer { calls, messages, more, series, .. } = answer.unwrap_or_default();
         for (system, mut call) in calls {
@@ -275,7 +279,8 @@ fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Op
 fn describe(CallGap { code, host, since, until, count, .. }: &CallGap) -> String {
     let host = if host.is_empty() { "a host" } else { host };
     let to = |end, time: &Option<Time>| Some(time.as_ref()?.0.get(..end)?.replace('T', " ") + " UTC");
-    let (since, exactly) = (to(19, since), to(19, until).unwrap_or_default());
+    let since = to(19, since);
+    let exactly = to(19, until).unwrap_or_default();
     let until = to(16, until).unwrap_or_default();
     match code {
         CallGapCode::Off => "calls are not recorded; `palisade calls keep` shows the choice".to_owned(),
@@ -303,8 +308,10 @@ async fn record(
     mut systems: BTreeSet<RecordedSystem>,
     has_messages: bool,
 ) -> Result<(), ApiError> {
-    let (app, caller) = (Arc::clone(&call.app), call.caller()?.name.clone());
-    let (key, now) = (|system| (caller.clone(), system, has_messages), app.clock());
+    let app = Arc::clone(&call.app);
+    let caller = call.caller()?.name.clone();
+    let key = |system| (caller.clone(), system, has_messages);
+    let now = app.clock();
     {
         let mut readings = lock(&app.audited_call_reads);
         readings.retain(|_, at| now.duration_since(*at) < RECORD_LASTS);

@@ -19,9 +19,10 @@ pub(super) fn file(messages: &[TracedMessage]) -> Vec<u8> {
 }
 
 fn frame(message: &TracedMessage) -> Option<Vec<u8>> {
-    let (from, to): (SocketAddr, SocketAddr) =
-        (message.source.parse().ok()?, message.destination.parse().ok()?);
-    let (ethernet, mut frame) = (PacketBuilder::ethernet2([0; 6], [0; 6]), Vec::new());
+    let from: SocketAddr = message.source.parse().ok()?;
+    let to: SocketAddr = message.destination.parse().ok()?;
+    let ethernet = PacketBuilder::ethernet2([0; 6], [0; 6]);
+    let mut frame = Vec::new();
     let wide = |address| match address {
         IpAddr::V4(narrow) => narrow.to_ipv6_mapped().octets(),
         IpAddr::V6(wide) => wide.octets(),

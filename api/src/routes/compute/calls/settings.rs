@@ -13,7 +13,8 @@ use crate::routes::compute::parse_choice;
 use crate::routes::{harm, respond};
 
 fn shown(call: &Call) -> Result<CallSettings, ApiError> {
-    let (views, rights) = (call.app.ports.reads.views(), call.rights()?);
+    let views = call.app.ports.reads.views();
+    let rights = call.rights()?;
     let customer = Some(call.path_value("partition")).filter(|typed| !typed.is_empty()).map(plain_name);
     let most = match &customer {
         None => CallRetention::LONGEST,
@@ -50,7 +51,8 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
 
 /// The partition in the path, with its choice.
 fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> {
-    let (customer, views) = (shown(call)?.customer.unwrap_or_default(), call.app.ports.reads.views());
+    let customer = shown(call)?.customer.unwrap_or_default();
+    let views = call.app.ports.reads.views();
     let own = views.compute.toll_fraud_settings_of(&customer).cloned().unwrap_or_default();
     let always_call = own.always_call.0.iter().map(ToString::to_string).collect();
     Ok((customer, TollSettings { mode: own.mode.map(|mode| mode.name().into()), always_call }))

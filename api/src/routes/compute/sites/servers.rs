@@ -60,7 +60,8 @@ fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &str) 
 
 /// Chooses among the servers of which this cluster keeps recovery points for a source.
 fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<SelectedServers, ApiError> {
-    let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
+    let site = call.path_value("site");
+    let views = call.app.ports.reads.views();
     if find_site(&views, call.rights()?, site)?.site.policy().is_none() {
         let detail = format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
         return Err(Refused::Conflict("wrong_side", detail).into());
@@ -106,7 +107,8 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
         ));
     }
     call.catch_up_with_log().await;
-    let (chosen, sender) = (choose_of_source(&form, &call, "drill")?, (call.app.clone(), call.write()?));
+    let chosen = choose_of_source(&form, &call, "drill")?;
+    let sender = (call.app.clone(), call.write()?);
     let started = start_for_each(sender, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
@@ -130,7 +132,9 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
             "a recovery point belongs to one server; name that one",
         ));
     }
-    let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
+    let app = call.app.clone();
+    let write = call.write()?;
+    let site = call.path_value("site").to_owned();
     let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
         if let Some(state) = compute.reason_to_leave_out(id).filter(|_| all && compute.server(id).is_none()) {
             return Ok(ServerAction::LeftOut(format!(
@@ -167,7 +171,8 @@ fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
 /// number of new entries, and the last refusal. An entry that is there already keeps its end.
 async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) -> (usize, Option<String>) {
     let new: Vec<IpNet> = {
-        let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+        let now = app.ports.reads.now();
+        let views = app.ports.reads.views();
         let theirs = views.compute.site(site).into_iter().flat_map(|state| &state.allowlist).copied();
         theirs.filter(|network| views.denylist.place(AddressList::Allow, *network, now).is_none()).collect()
     };
@@ -177,7 +182,9 @@ async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) ->
         expiry: Expiry::After(ALLOWED_SECONDS),
         note: note.clone(),
     };
-    let (mut waiting, mut allowed, mut problem) = (Vec::from_iter(new.chunks(MAX_BATCH)), 0, None);
+    let mut waiting = Vec::from_iter(new.chunks(MAX_BATCH));
+    let mut allowed = 0;
+    let mut problem = None;
     while let Some(networks) = waiting.pop() {
         let items = networks.iter().map(item).collect();
         let part = write.part_named(format!("{networks:?}").as_bytes());
@@ -200,7 +207,9 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let form: PostSiteServers = call.json().await?;
     call.catch_up_with_log().await;
     let to = form.to.as_ref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
-    let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
+    let app = call.app.clone();
+    let write = call.write()?;
+    let site = call.path_value("site").to_owned();
     if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.policy().is_some() {
         let detail = format!("a source fetches its servers back; run `palisade site failback` at {site}");
         return Err(Refused::Conflict("wrong_side", detail).into());

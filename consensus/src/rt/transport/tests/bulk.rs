@@ -61,7 +61,8 @@ fn serving(authority: &Authority) -> Node {
 }
 
 async fn client(authority: &Authority, id: u64, to: &Node) -> Result<BulkClient, BulkError> {
-    let (tls, identity) = (authority.tls(id), identity(host(id)));
+    let tls = authority.tls(id);
+    let identity = identity(host(id));
     BulkClient::connect(&tls, identity, host(2), to.transport.address()).await
 }
 

@@ -20,7 +20,8 @@ fn listening() -> (Services, mpsc::Receiver<(HostId, Vec<u8>)>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     let authority = Authority::new();
-    let ((one_serves, one_received), (two_serves, two_received)) = (listening(), listening());
+    let (one_serves, one_received) = listening();
+    let (two_serves, two_received) = listening();
     let listener = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mut one =
         Node::start_serving(listener(), host(1), [(host(2), nowhere())], (authority.tls(1), one_serves));

@@ -61,7 +61,8 @@ fn town() -> Fixture {
     let authority = Arc::new(Authority::new());
     let pin = authority_hash(&authority.ca_pem()).unwrap();
     let token = JoinToken::new(pin, [5; 16], [6; 32]);
-    let (verifier, received) = (token.verifier().unwrap(), StdMutex::default());
+    let verifier = token.verifier().unwrap();
+    let received = StdMutex::default();
     let handler = Arc::new(TestHandler { authority: Arc::clone(&authority), verifier, received });
     let services = Services { join_handler: Some(Arc::clone(&handler) as Arc<dyn JoinHandler>), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -219,7 +220,8 @@ async fn reaches(tls: &PeerTls, one: &Node) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_authorities_are_trusted_while_one_replaces_the_other() {
-    let (old, new) = (Authority::new(), Authority::new());
+    let old = Authority::new();
+    let new = Authority::new();
     let both = [old.ca_pem(), new.ca_pem()].concat();
     let one = Node::start(1, [(2, nowhere())], PeerTls { ca_pem: both.clone(), ..old.tls(1) });
     let with = |ca_pem: &[u8], tls: PeerTls| PeerTls { ca_pem: ca_pem.to_vec(), ..tls };

@@ -53,7 +53,8 @@ fn site(key: &PairingKey) -> Node {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_side_of_a_pairing_proves_its_key() {
     let [(of_site, _), (of_source, _)] = [new_key(), new_key()];
-    let (node, pin) = (site(&of_site), of_site.pin().unwrap());
+    let node = site(&of_site);
+    let pin = of_site.pin().unwrap();
     let address = node.transport.address();
     let mut stream = pairing::connect(address, PAIRING, &of_source, pin).await.unwrap();
     let mut seen = [0; 32];

@@ -90,7 +90,8 @@ async fn a_remembered_address_serves_when_the_configured_one_never_works() {
 async fn only_addresses_of_members_get_a_handshake_at_a_further_address() {
     let authority = Authority::new();
     let (mut one, paths) = with_further(&authority, 1, (2, nowhere()));
-    let (further, of_two) = (own_address(&paths).await, address("127.0.1.2:7100"));
+    let further = own_address(&paths).await;
+    let of_two = address("127.0.1.2:7100");
     paths.learn(host(2), vec![of_two]);
     let client = TlsSetup::new(&authority.tls(2), CLUSTER, host(2)).unwrap().client;
     let connect = async |source: IpAddr| {

@@ -4,7 +4,8 @@ use super::*;
 
 /// The kinds and variants of level 16.
 pub(super) fn sequences() -> Vec<Event> {
-    let (before, site) = (profile(BackupExclusion::Never), || "offsite".to_owned());
+    let before = profile(BackupExclusion::Never);
+    let site = || "offsite".to_owned();
     let after = ServerSpec { options: vec![ServerOption::Trunks(Trunks::Off)], ..before.clone() };
     let settings = SettingsAtSource {
         name: before.name.clone(),
@@ -56,7 +57,8 @@ pub(super) fn sequences() -> Vec<Event> {
 
 /// The defaults, a server's own settings for them, and routine copies.
 fn safety() -> Vec<Event> {
-    let (before, others) = (profile(BackupExclusion::Never), || OtherServers(vec![ServerId::new([0xe5; 16])]));
+    let before = profile(BackupExclusion::Never);
+    let others = || OtherServers(vec![ServerId::new([0xe5; 16])]);
     let options = [
         (ReplicationInterval::Minutes(5), OwnFailover::Automatic, BackupTarget::Dataset("vault".to_owned())),
         (ReplicationInterval::Off, OwnFailover::Manual, BackupTarget::Off),
@@ -124,9 +126,12 @@ fn safety() -> Vec<Event> {
 }
 
 pub(super) fn certificates() -> Vec<Event> {
-    let (name, directory) = ("pbx.example.net".to_owned(), "https://ca.example.net/dir".to_owned());
+    let name = "pbx.example.net".to_owned();
+    let directory = "https://ca.example.net/dir".to_owned();
     let subject = Subject { id: SERVER, name: "pbx1".to_owned(), customer: "acme".to_owned() };
-    let (server, names, serial) = (|| Some(subject.clone()), || vec![name.clone()], || "0a1b".to_owned());
+    let server = || Some(subject.clone());
+    let names = || vec![name.clone()];
+    let serial = || "0a1b".to_owned();
     let sealed = || Sealed { key: SecretId::new([0xe7; 16]), bytes: vec![1, 2, 3] };
     let settings = AcmeSettings {
         directory: directory.clone(),
@@ -173,13 +178,14 @@ pub(super) fn certificates() -> Vec<Event> {
 }
 
 pub(super) fn batches() -> Vec<Event> {
-    let (batch, by) = (BatchId::new([0xe5; 16]), Actor::Administrator(Text::new(b"ana")));
+    let batch = BatchId::new([0xe5; 16]);
+    let by = Actor::Administrator(Text::new(b"ana"));
     let ordered = |action| {
         let is_move = action == BatchAction::Move;
         let work =
             BatchWork { action, to: is_move.then_some(HostId::new(2)), idle_seconds: is_move.then_some(60) };
-        let (user, token) =
-            (Some(UserId::new([0xe6; 16])), ApiTokenId::parse("abcd1234").filter(|_| is_move));
+        let user = Some(UserId::new([0xe6; 16]));
+        let token = ApiTokenId::parse("abcd1234").filter(|_| is_move);
         BatchOrdered { batch, work, servers: vec![SERVER], by: by.clone(), user, token }.into()
     };
     let states = [
@@ -196,8 +202,8 @@ pub(super) fn batches() -> Vec<Event> {
 }
 
 pub(super) fn shared_pools() -> Vec<Event> {
-    let (kind, [monitors, pool, user]) =
-        (StoreKind::Rbd, ["192.0.2.1", "pbx", "palisade"].map(str::to_owned));
+    let kind = StoreKind::Rbd;
+    let [monitors, pool, user] = ["192.0.2.1", "pbx", "palisade"].map(str::to_owned);
     let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
     let pools = vec![Pool { name: "shared".to_owned(), kind, location: "0d53/pbx".to_owned(), missing_prerequisite: None }];
     let capabilities = Some(HostCapabilities {
@@ -229,7 +235,8 @@ pub(super) fn shared_pools() -> Vec<Event> {
 }
 
 fn routing() -> [Event; 6] {
-    let (host, at) = (HostId::new(2), [203, 0, 113, 7].into());
+    let host = HostId::new(2);
+    let at = [203, 0, 113, 7].into();
     let routing =
         NetworkRouting { spans: true, tunnel: 3, is_routed: true, on_move: Some("switch".to_owned()) };
     let forward = Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 };
@@ -245,7 +252,8 @@ fn routing() -> [Event; 6] {
 }
 
 pub(super) fn fencing() -> Vec<Event> {
-    let (host, peers) = (HostId::new(2), vec![(HostId::new(1), true), (HostId::new(3), false)]);
+    let host = HostId::new(2);
+    let peers = vec![(HostId::new(1), true), (HostId::new(3), false)];
     let probed = |path| PathProbed { host, network: "LAN".to_owned(), path }.into();
     let path = GuestPath { gateway: Some(MAC), filter: None, has_address: true, is_gateway: false, peers };
     let others = [
@@ -278,8 +286,8 @@ pub(super) fn pool_care() -> Vec<Event> {
 }
 
 fn repository_checks() -> [Event; 6] {
-    let (dataset, problem) =
-        (|| "vault".to_owned(), || Problem::new(ProblemCode::EngineFailed, "a pack is lost"));
+    let dataset = || "vault".to_owned();
+    let problem = || Problem::new(ProblemCode::EngineFailed, "a pack is lost");
     let examined =
         |integrity| RepositoryExamined { dataset: dataset(), refuses_removal: true, integrity }.into();
     [

@@ -23,7 +23,8 @@ fn a_newer_file_replaces_the_licence_and_the_same_one_changes_nothing() {
 #[test]
 fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
     let mut cluster = Cluster::licensed();
-    let (found, trusted) = (sample(2).authority, sample(1).authority);
+    let found = sample(2).authority;
+    let trusted = sample(1).authority;
     for (terms, signer, why) in [
         (sample(1), 2, LicenseRefused::BadSignature),
         (sample(2), 2, LicenseRefused::OtherAuthority { found, trusted }),
@@ -165,12 +166,14 @@ impl Cluster {
     }
 
     fn issue_token(&mut self, host: u8) {
-        let (token, role) = (JoinTokenId::new([host; 16]), HostRole::VoterCapable);
+        let token = JoinTokenId::new([host; 16]);
+        let role = HostRole::VoterCapable;
         self.run(CommandBody::IssueJoinToken { token, verifier: [host; 32], role, seconds: None }).unwrap();
     }
 
     fn use_token(&mut self, host: u8) -> Result<(), Rejection> {
-        let (token, name) = (JoinTokenId::new([host; 16]), Text::new(&[b'a' + host]));
+        let token = JoinTokenId::new([host; 16]);
+        let name = Text::new(&[b'a' + host]);
         let peer = ([10, 0, 0, host], 7_100).into();
         self.run(CommandBody::JoinHost { token, name, addresses: Vec::new(), peer, is_witness: false })
             .map(drop)
@@ -178,7 +181,8 @@ impl Cluster {
 
     fn run(&mut self, body: CommandBody) -> Result<Vec<Event>, Rejection> {
         self.commands += 1;
-        let (host, incarnation) = (HostId::new(1), Incarnation::new(1));
+        let host = HostId::new(1);
+        let incarnation = Incarnation::new(1);
         let origin = Origin { host, incarnation, sequence: OriginSequence::new(0) };
         let id = CommandId::new([self.commands; 16]);
         let command = Command { id, origin, observed_at: self.clock, by: Caller::SYSTEM, body };

@@ -96,7 +96,8 @@ impl Compute {
         self.rests_until.insert(task.at.host, at.after(DAY.min(at.since(task.started_at) * REST_FACTOR)));
         if let Some(times) = self.servers.get_mut(&server).and_then(|server| server.backup_tests.get_mut(&dataset)) {
             let has_passed = matches!(task.end, Some((_, TaskOutcome::Completed)));
-            (times.tried_at, times.passed_at) = (Some(at), has_passed.then_some(at).or(times.passed_at));
+            times.tried_at = Some(at);
+            times.passed_at = has_passed.then_some(at).or(times.passed_at);
         }
     }
 }
@@ -111,7 +112,8 @@ impl Server {
 impl Rules<'_> {
     /// Starts the proof that has waited longest. If that has no room, the others take turns.
     pub(in crate::decide::compute) fn start_backup_test(&self) -> Option<Vec<Event>> {
-        let (now, due) = (self.now.clock, self.compute.backups_to_test(self.now.clock));
+        let now = self.now.clock;
+        let due = self.compute.backups_to_test(self.now.clock);
         let turn = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
         due.iter().min_by_key(|(at, _)| at).into_iter().chain(due.get(turn)).find_map(|(_, backup)| {
             let place =

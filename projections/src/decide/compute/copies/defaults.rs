@@ -147,7 +147,8 @@ impl Rules<'_> {
         let Some(plan) = self.compute.plan(&new.name).filter(|plan| plan.follows_defaults) else {
             return Ok(None);
         };
-        let (old, is_backup) = (&plan.schedule, !plan.is_replication());
+        let old = &plan.schedule;
+        let is_backup = !plan.is_replication();
         let keeps_target = old.destination == new.destination
             || (!is_backup && matches!(new.destination, Destination::AnyHost(_)));
         let stays = keeps_target

@@ -62,7 +62,9 @@ impl Rules<'_> {
         let profile = self.compute.spec_of_abandoned(leftover.server, id)?.clone();
         let left_at = task.and_then(|task| self.compute.task(task)?.end.as_ref()).map(|(at, _)| *at);
         let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
-        let (server, place, purpose) = (leftover.server, leftover.place.clone(), SnapshotPurpose::Diverged);
+        let server = leftover.server;
+        let place = leftover.place.clone();
+        let purpose = SnapshotPurpose::Diverged;
         Some(RecoveryPointKept { point: RecoveryPoint { server, id, place, purpose, taken_at, profile } }.into())
     }
 }

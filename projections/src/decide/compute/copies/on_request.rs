@@ -39,7 +39,8 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn run_for(&self, plan: &ScheduleState, servers: Vec<ServerId>) -> Event {
-        let (run, schedule) = (self.new_run_id(plan), plan.schedule.name.clone());
+        let run = self.new_run_id(plan);
+        let schedule = plan.schedule.name.clone();
         RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()
     }
 

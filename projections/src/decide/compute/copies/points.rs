@@ -134,8 +134,8 @@ impl Compute {
         facts.bypassed_at = facts.bypassed_at.or(is_bypassed.then_some(at));
         facts.is_newer_than_disk |= is_newer_than_disk;
         facts.is_unseen |= is_newer_than_disk;
-        let (gives_new_purpose, points) =
-            (self.has(Feature::PointAfterMove), self.points.entry(point.server).or_default());
+        let gives_new_purpose = self.has(Feature::PointAfterMove);
+        let points = self.points.entry(point.server).or_default();
         match points
             .iter_mut()
             .find(|recovery_point| gives_new_purpose && recovery_point.id == point.id && recovery_point.place == point.place)
@@ -160,7 +160,8 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_point_received(&mut self, received: &SitePointReceived) {
         self.change_source_server(received.server, |server| server.expected = None);
         self.facts.entry(received.point).and_modify(|facts| {
-            (facts.arrival, facts.answered_sip) = (Some((received.at, received.bytes)), received.answers_sip);
+            facts.arrival = Some((received.at, received.bytes));
+            facts.answered_sip = received.answers_sip;
         });
     }
 
@@ -210,8 +211,9 @@ impl Rules<'_> {
             there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
         let mut events = Vec::new();
         for point in lost.iter().copied() {
-            let (subject, purpose, taken_at) =
-                (self.compute.subject_of(point), point.purpose.clone(), point.taken_at);
+            let subject = self.compute.subject_of(point);
+            let purpose = point.purpose.clone();
+            let taken_at = point.taken_at;
             events
                 .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), purpose, taken_at }.into());
         }
@@ -237,11 +239,13 @@ impl Rules<'_> {
         let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),
             |next| {
-                let (id, at) = (next.id.to_string(), Calendar::UTC.describe(next.taken_at));
+                let id = next.id.to_string();
+                let at = Calendar::UTC.describe(next.taken_at);
                 format!("the newest one left is {id:.8} of {at}: repeat the command, and choose it with --point or by its id")
             },
         );
-        let (host, name) = (self.host_name(point.place.host), self.compute.subject_of(point).name);
+        let host = self.host_name(point.place.host);
+        let name = self.compute.subject_of(point).name;
         let id = point.id.to_string();
         Problem::new(
             ProblemCode::Missing,

@@ -57,7 +57,8 @@ impl Compute {
         };
         let replicating = schedule(&|plan| plan.is_replication() && self.copies(plan, server));
         let backing_up = schedule(&|plan| !plan.is_replication() && plan.selects(server));
-        let (had, is_excluded) = (server.history, server.profile.exclusion == BackupExclusion::Always);
+        let had = server.history;
+        let is_excluded = server.profile.exclusion == BackupExclusion::Always;
         let has_backup =
             self.points_of(server.id).iter().any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
         let replication = match replicating {

@@ -158,7 +158,8 @@ impl Compute {
             checks: Default::default(),
             mounted_at: Vec::new(),
         });
-        (state.repository, state.refuses_removal) = (repository.clone(), false);
+        state.repository = repository.clone();
+        state.refuses_removal = false;
         self.list_backups_at_dataset(dataset);
     }
 
@@ -190,14 +191,16 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_state_backed_up(&mut self, dataset: &str, at: Timestamp) {
         if let Some(state) = self.repositories.get_mut(dataset) {
-            (state.state_at, state.state_due_at) = (Some(at), Some(at.after(STATE_INTERVAL)));
+            state.state_at = Some(at);
+            state.state_due_at = Some(at.after(STATE_INTERVAL));
         }
     }
 
     /// The repositories of a restored state exist, and have backups that the log lacks.
     pub(in crate::decide::compute) fn apply_state_restored(&mut self) {
         for state in self.repositories.values_mut() {
-            (state.is_open, state.needs_tidying) = (true, true);
+            state.is_open = true;
+            state.needs_tidying = true;
         }
     }
 
@@ -233,7 +236,8 @@ impl Compute {
         };
         match (matches!(task.work, TaskKind::Tidy(_)), task.end.as_ref().map(|(_, outcome)| outcome)) {
             (true, None) => {
-                (state.needs_tidying, state.checks.reading) = (false, None);
+                state.needs_tidying = false;
+                state.checks.reading = None;
                 if state.tidied_at.is_none() {
                     state.checks.times.since = task.started_at;
                 }
@@ -242,7 +246,9 @@ impl Compute {
                 state.checks.suspect_all(problem)
             }
             (true, Some(TaskOutcome::Completed)) => {
-                (state.is_open, state.problem, state.tidied_at) = (true, None, Some(task.started_at));
+                state.is_open = true;
+                state.problem = None;
+                state.tidied_at = Some(task.started_at);
                 state.state_due_at = state.state_due_at.into_iter().chain([task.started_at]).min();
                 state.expired.retain(|_, expired_at| task.started_at < *expired_at);
             }

@@ -23,13 +23,15 @@ pub(super) fn is_damage(problem: &Problem) -> bool {
 
 impl RepositoryChecks {
     pub(in crate::decide::compute) const fn begin(&mut self, share: DataShare, at: Timestamp) {
-        (self.reading, self.times.tried_at) = (Some(share), Some(at));
+        self.reading = Some(share);
+        self.times.tried_at = Some(at);
     }
 
     /// Has all data read at once, since a backup or a restore has met damage that was not known.
     pub(super) fn suspect_all(&mut self, problem: &Problem) {
         if self.damage().is_none() {
-            (self.suspect, self.times.tried_at) = (Some(DataShare::WHOLE), None);
+            self.suspect = Some(DataShare::WHOLE);
+            self.times.tried_at = None;
             self.integrity = Some(Integrity::Damaged(problem.clone()));
         }
     }
@@ -42,7 +44,8 @@ impl RepositoryChecks {
     /// A check that has given way to a restore begins again afterwards, unless it was the daily one.
     pub(super) fn postpone(&mut self) {
         if self.suspect.is_some() || self.reading == Some(DataShare::WHOLE) {
-            (self.suspect, self.times.tried_at) = (self.reading.or(self.suspect), None);
+            self.suspect = self.reading.or(self.suspect);
+            self.times.tried_at = None;
         }
     }
 

@@ -119,8 +119,9 @@ impl Rules<'_> {
         point: &RecoveryPoint,
         problem: Option<Problem>,
     ) -> Event {
-        let (subject, host, purpose) =
-            (self.compute.subject_of(point), point.place.host, point.purpose.clone());
+        let subject = self.compute.subject_of(point);
+        let host = point.place.host;
+        let purpose = point.purpose.clone();
         RecoveryPointTested { subject, point: point.id, host, purpose, problem }.into()
     }
 

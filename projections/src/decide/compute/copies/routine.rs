@@ -46,7 +46,8 @@ impl Compute {
 
     /// A server's routine copy, unless something has come between.
     pub fn routine_of(&self, id: ServerId) -> Option<&Routine> {
-        let (routine, server) = (self.routines.open.get(&id)?, self.server(id)?);
+        let routine = self.routines.open.get(&id)?;
+        let server = self.server(id)?;
         let plan = self.plan(&routine.schedule).filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
         let takes_it_away =
             |task: &Task| task.server() == Some(id) && (task.has_own_epoch() || task.work == TaskKind::Delete);
@@ -124,8 +125,8 @@ impl Rules<'_> {
     pub(super) fn claim_round(&self) -> Option<Vec<Event>> {
         let due = self.compute.servers_for_round(self.now.clock);
         (!due.is_empty() || self.compute.has_overdue_target(self.now.clock)).then_some(())?;
-        let (round, servers) =
-            (RunId::new(self.unique_bytes(b"round")), due.iter().map(|(_, server)| server.id).collect());
+        let round = RunId::new(self.unique_bytes(b"round"));
+        let servers = due.iter().map(|(_, server)| server.id).collect();
         let claimed = RoundClaimed { round, at: self.now.clock, servers };
         Some([claimed.into()].into_iter().chain(self.begin_routines(&due)).collect())
     }

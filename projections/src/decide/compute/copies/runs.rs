@@ -191,7 +191,8 @@ impl Rules<'_> {
     /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
     /// missed. The run is skipped if earlier ones still have all servers, or the next one is due soon.
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
-        let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
+        let slots = Slots::of(&plan.schedule);
+        let now = self.now.clock;
         plan.next_slot().filter(|slot| *slot <= now && !plan.runs_in_rounds())?;
         let passed = plan
             .slots_after(plan.claimed_until.max(now.before(MISSED_SLOTS_WINDOW)))
@@ -225,7 +226,8 @@ impl Rules<'_> {
         // The server with the oldest copy comes first, so that a slow server starves no other.
         let mut servers = Vec::from_iter(self.compute.servers_for_run(plan).take_while(|_| skip.is_none()));
         servers.sort_by_cached_key(newest);
-        let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
+        let run = RunId::new(self.unique_bytes(b"run"));
+        let schedule = plan.schedule.name.clone();
         let servers = servers.into_iter().map(|server| server.id).collect();
         let once =
             selected().filter(|server| !plan.is_replication() && server.profile.exclusion == BackupExclusion::Next);

@@ -90,7 +90,8 @@ impl<'a> Rules<'a> {
     }
 
     fn checked_schedule(&self, definition: &ScheduleDefinition) -> Result<Schedule, Refused> {
-        let (mut schedule, is_new) = (definition.schedule.clone(), definition.is_new);
+        let mut schedule = definition.schedule.clone();
+        let is_new = definition.is_new;
         self.require_replication_privilege()?;
         if is_new {
             check_name("name", &schedule.name)?;

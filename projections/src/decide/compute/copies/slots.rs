@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn slots_follow_the_wall_clock_through_daylight_saving() {
-        let (sarajevo, new_york) = ("Europe/Sarajevo", "America/New_York");
+        let sarajevo = "Europe/Sarajevo";
+        let new_york = "America/New_York";
         for (zone, cycle, start, after, expected) in [
             (sarajevo, 1_440, 150, "2026-03-28T12:00", "03-29T01:00 03-30T00:30"),
             (sarajevo, 1_440, 150, "2026-10-24T12:00", "10-25T00:30 10-26T01:30"),

@@ -126,7 +126,8 @@ impl Rules<'_> {
         server: &Server,
         most: usize,
     ) -> Result<(), Refused> {
-        let (count, name) = (self.compute.labels_of(server.id).len(), &server.profile.name);
+        let count = self.compute.labels_of(server.id).len();
+        let name = &server.profile.name;
         let detail = format!(
             "{name} has {count} snapshots; remove one with `palisade server snapshot {name} LABEL --remove`"
         );
@@ -136,10 +137,13 @@ impl Rules<'_> {
     /// Records the snapshot that this step has taken, if the job has a label for it. That way a
     /// rollback has the old data in the log before it replaces the volume.
     pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, task: &Task, done: Step) -> Option<Event> {
-        let (server, label) = (self.compute.server(task.server()?)?, task.label()?);
+        let server = self.compute.server(task.server()?)?;
+        let label = task.label()?;
         let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| task.point())?;
-        let (place, purpose) = (task.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
-        let (taken_at, profile) = (self.to_clock_time(self.now.log), server.profile.clone());
+        let place = task.at.clone();
+        let purpose = SnapshotPurpose::Labelled(label.to_owned());
+        let taken_at = self.to_clock_time(self.now.log);
+        let profile = server.profile.clone();
         Some(RecoveryPointKept { point: RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile } }.into())
     }
 
@@ -166,7 +170,8 @@ pub(in crate::decide::compute) fn failed_rollback(
     task: &Task,
     recovery: Result<(), &Problem>,
 ) -> Option<TaskOutcome> {
-    let (name, label) = (&task.subject.as_ref()?.name, task.label()?);
+    let name = &task.subject.as_ref()?.name;
+    let label = task.label()?;
     let cause = task.cause.as_ref().filter(|_| task.steps().contains(&Step::RecoverVolume))?;
     let detail = match recovery {
         Ok(()) => format!("{name} goes on with the data that it had, since the rollback failed: {cause}"),

@@ -114,7 +114,8 @@ impl Compute {
     /// Whether a task sends a server whole, although a host that needs only the changes is back.
     pub(in crate::decide::compute) fn is_needless_copy(&self, task: &Task) -> Option<bool> {
         let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
-        let (plan, server) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.server(task.server()?)?);
+        let plan = self.plan(name).filter(|plan| plan.chooses_hosts())?;
+        let server = self.server(task.server()?)?;
         let is_back = |place: PoolRef| self.needs_only_changes(server, place.host);
         (!self.needs_only_changes(server, to.host) && self.candidates(plan, server).any(is_back)).then_some(())?;
         #[cfg(bug = "returned_target_unused")]
@@ -127,10 +128,12 @@ impl Compute {
     /// former host comes before it, so that a failback has little to copy, and so does any host that
     /// spares a full copy.
     pub(super) fn best_target(&self, plan: &ScheduleState, server: &Server, loads: &Loads) -> Option<HostId> {
-        let (present, store) = (self.kept_target(plan, server), self.store_of(server));
+        let present = self.kept_target(plan, server);
+        let store = self.store_of(server);
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
         let rank = |place: &PoolRef| {
-            let (host, is_other) = (place.host, Some(place.host) != present);
+            let host = place.host;
+            let is_other = Some(place.host) != present;
             let carried = loads.after_failover(server, host);
             let unfit = (
                 self.usable_pool(host, Requirements { store, ..Requirements::of(&server.profile) }).is_none(),

@@ -58,7 +58,8 @@ impl Rules<'_> {
         let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
         let decided = sources.iter().map(|source| self.unblock_one(customer, *source));
         let events = decided.collect::<Result<Vec<_>, _>>()?.concat();
-        let (lists, now) = (self.compute.lists_of(customer), self.now.log);
+        let lists = self.compute.lists_of(customer);
+        let now = self.now.log;
         let is_new = |source: &&IpAddr| lists.unblock(**source, now).is_none();
         if MAX_CUSTOMER_ENTRIES < lists.unblocks(now).count() + sources.iter().filter(is_new).count() {
             let detail = format!(
@@ -94,7 +95,9 @@ impl Rules<'_> {
     }
 
     fn unblock_one(&self, customer: &str, source: IpAddr) -> Decided {
-        let (now, network, customer) = (self.now.log, IpNet::from(source), customer.to_owned());
+        let now = self.now.log;
+        let network = IpNet::from(source);
+        let customer = customer.to_owned();
         let held = self.model.held(source, None, now);
         if let Verdict::Denied { .. } = verdict(&held) {
             let detail =

@@ -241,7 +241,8 @@ impl Rules<'_> {
 
     /// Ends the sessions of the users who have no other partition that they may use.
     fn end_sessions_of(&self, customer: &str) -> Option<Event> {
-        let (accounts, sessions) = (&self.model.accounts, &self.model.sessions);
+        let accounts = &self.model.accounts;
+        let sessions = &self.model.sessions;
         let is_shut = |name: &String| name == customer || accounts.suspension(name).is_some();
         let is_shut_out =
             |user: &User| !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_shut);

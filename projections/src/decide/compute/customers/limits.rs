@@ -104,7 +104,8 @@ impl Rules<'_> {
         }
         limits.iter().try_for_each(|limit| check_option(limit, EngineKind::Lxc))?;
         let lowered = |server: &Server| {
-            let (before, mut after) = (server.profile.clone(), server.profile.clone());
+            let before = server.profile.clone();
+            let mut after = server.profile.clone();
             self.compute.tighten(&mut after, &server.place, Limits::among(&limits).options());
             (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into())
         };

@@ -178,7 +178,8 @@ impl<'a> Rules<'a> {
     /// What is back already is refused a second time, and so is what another customer has got
     /// meanwhile. A server that is refused stays among the deleted ones.
     fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
-        let (customer_name, removed_at) = (&customer.customer, customer.removed_at);
+        let customer_name = &customer.customer;
+        let removed_at = customer.removed_at;
         let network = |kept: &KeptNetwork| {
             let KeptNetwork { network, services, mut policy, routing, fence, reaches } = kept.clone();
             policy.open_to.retain(|other| self.model.accounts.customer_since(other) < removed_at);
@@ -251,7 +252,8 @@ impl<'a> Rules<'a> {
             let user = UserId::new(self.unique_bytes(b"user"));
             return self.change_accounts(UserCreated { user, profile, password: None, link: None }).ok();
         };
-        let (before, mut after) = (Box::new(present.profile.clone()), Box::new(present.profile.clone()));
+        let before = Box::new(present.profile.clone());
+        let mut after = Box::new(present.profile.clone());
         (!after.customers.is_empty() && !after.customers.contains(customer)).then_some(())?;
         after.customers.push(customer.clone());
         self.change_accounts(UserChanged { user: *user, before, after })

@@ -31,7 +31,8 @@ impl Rules<'_> {
     /// A day is recorded once, when it is over. Only a host that does not answer is spoken for.
     pub(in crate::decide::compute) fn record_usage(&self, report: UsageReport) -> Option<Vec<Event>> {
         let UsageReport { host, day, skipped, is_last, servers } = report;
-        let (book, activity) = (&self.compute.usage, self.model.host_is_active(host));
+        let book = &self.compute.usage;
+        let activity = self.model.host_is_active(host);
         let may_speak =
             host == self.command.origin.host || (activity != Some(true) && self.model.knows_host(host));
         // Neither the leader's clock nor the reporter's may close a month by itself.

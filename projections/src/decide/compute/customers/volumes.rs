@@ -158,7 +158,8 @@ impl Rules<'_> {
             false => ("snapshot", *bytes),
         };
         let too_large = |refused| {
-            let (size, why) = (format_bytes(*bytes), Rejection::from(refused));
+            let size = format_bytes(*bytes);
+            let why = Rejection::from(refused);
             Problem::new(ProblemCode::NoSpace, format!("the {what} has {size}, and {why}"))
         };
         self.check_growth(&server.profile.customer, Resource::Disk, more).map_err(too_large).map(|()| output)

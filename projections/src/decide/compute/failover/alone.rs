@@ -16,7 +16,8 @@ impl Rules<'_> {
     /// It counts as a forced takeover from `holder`, whose data is left behind. If the server has
     /// got another host meanwhile, the data of the lone host is left behind instead.
     pub(super) fn record_run_alone(&self, id: ServerId, pool: String, holder: HostId) -> Option<Vec<Event>> {
-        let (host, compute) = (self.command.origin.host, self.compute);
+        let host = self.command.origin.host;
+        let compute = self.compute;
         let server = compute.server(id).filter(|_| !compute.knows_volume_at(id, host))?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let gives_way = |task: &Task| {
@@ -60,7 +61,8 @@ impl Rules<'_> {
     /// The server was deleted meanwhile, or before. What it has written here is left behind, with
     /// the host's own account of its settings if the log has none.
     pub(super) fn record_run_of_deleted(&self, id: ServerId, pool: String, reported: ServerSpec) -> Option<Vec<Event>> {
-        let (host, compute) = (self.command.origin.host, self.compute);
+        let host = self.command.origin.host;
+        let compute = self.compute;
         (compute.server(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let mut events = Vec::new();

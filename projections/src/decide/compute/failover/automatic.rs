@@ -133,7 +133,8 @@ impl Compute {
                     || (outage == OutageReason::Uplink && task.changes_host())
                     || matches!(task.work, TaskKind::Takeover { .. } | TaskKind::Delete))
         };
-        let (heard, booked) = (self.silent.get(&server.place.host).copied(), |host| self.booked_memory(host));
+        let heard = self.silent.get(&server.place.host).copied();
+        let booked = |host| self.booked_memory(host);
         (!self.open_tasks().any(is_busy)).then(|| {
             self.failover_after(
                 server,
@@ -331,7 +332,8 @@ impl Compute {
                 naming.iter().filter_map(server).filter(|other| named(&other.profile).contains(&server_record.id));
             Vec::from_iter(named(&server_record.profile).iter().filter_map(server).chain(others).map(host_of))
         };
-        let (apart, together) = (hosts(ServerSpec::apart_from), hosts(ServerSpec::together_with));
+        let apart = hosts(ServerSpec::apart_from);
+        let together = hosts(ServerSpec::together_with);
         let rank = |&Recovery { host, .. }: &Recovery<'_>| {
             let misfit = (self.is_draining(host), apart.contains(&host), !together.contains(&host));
             (server_record.has_failed_over_to(host, since), misfit, booked(host))

@@ -178,7 +178,9 @@ impl Rules<'_> {
     /// Moves in the other direction that have not stopped their servers yet are cancelled. Those in
     /// this direction get the new deadline.
     fn drain_events(&self, set: DrainSet) -> Vec<Event> {
-        let (host, is_draining, seconds) = (set.host, set.is_draining, set.deadline_seconds);
+        let host = set.host;
+        let is_draining = set.is_draining;
+        let seconds = set.deadline_seconds;
         let mut events = vec![set.into()];
         let is_waiting = |task: &&Task| task.deadline.is_some() && task.is_before_interruption();
         for task in self.compute.open_tasks().filter(is_waiting).take(MAX_CHANGED_MOVES) {

@@ -161,7 +161,8 @@ impl Compute {
 impl Rules<'_> {
     /// A host reports its own uplinks and pools. One that has stalled cannot, so the leader does.
     pub(in crate::decide::compute) fn record_fault(&self, observed: FaultObserved) -> Option<Vec<Event>> {
-        let (host, compute) = (observed.host, self.compute);
+        let host = observed.host;
+        let compute = self.compute;
         let exists = match &observed.fault {
             HostFault::Stalled => compute.host(host).is_some() && !compute.is_removed(host),
             _ if host != self.command.origin.host => return None,

@@ -62,7 +62,8 @@ impl Compute {
     pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Server, Survival<'_>)> {
         let mut memory = BTreeMap::from_iter(self.engine_hosts().map(|host_id| (host_id, self.booked_memory(host_id))));
         let since = self.down_since(host).unwrap_or(now);
-        let (mut fates, naming) = (Vec::new(), OnceCell::new());
+        let mut fates = Vec::new();
+        let naming = OnceCell::new();
         for server in
             self.servers_by_priority(host).into_iter().filter(|server| self.taken_over_by(server.id).is_none())
         {

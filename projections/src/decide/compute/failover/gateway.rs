@@ -109,7 +109,8 @@ impl Compute {
         let Some(network) = first.filter(|server_network| self.has_single_gateway(server_network) && is_switched()) else {
             return Some(FenceGap::NoSingleGateway);
         };
-        let (host, name) = (server.place.host, network.name.as_str());
+        let host = server.place.host;
+        let name = network.name.as_str();
         if self.network_fence(network) == NetworkFence::Majority {
             return Some(FenceGap::Chosen);
         }
@@ -218,7 +219,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_fence(&self, name: &str, fence: NetworkFence) -> Decided {
-        let (network, compute) = (self.network(name)?, self.compute);
+        let network = self.network(name)?;
+        let compute = self.compute;
         self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider chooses how a network is fenced")?;
         if fence == NetworkFence::Gateway
@@ -282,7 +284,8 @@ impl Rules<'_> {
 
     /// An answer about a server's former host changes nothing.
     fn record_answers(&self, answers: &[(ServerId, HostId, Option<bool>)]) -> Vec<Event> {
-        let (host, compute) = (self.command.origin.host, self.compute);
+        let host = self.command.origin.host;
+        let compute = self.compute;
         let is_news = |(id, holder, answer): &&(ServerId, HostId, Option<bool>)| {
             let known = compute.fencing.answers.get(id).and_then(|all| all.get(&host)).map(|entry| entry.0);
             let is_there = compute.server(*id).is_some_and(|server| server.place.host == *holder && *holder != host);

@@ -55,8 +55,10 @@ impl Compute {
         for server in self.servers.values_mut() {
             server.former_place.iter_mut().for_each(|place| _ = follow(place));
             if follow(&mut server.place) {
-                (server.generation, server.is_reconciled) = (server.generation + 1, false);
-                (server.condition, server.waived_at) = ((Condition::Stopped(None), at), None);
+                server.generation = server.generation + 1;
+                server.is_reconciled = false;
+                server.condition = (Condition::Stopped(None), at);
+                server.waived_at = None;
                 self.fencing.forget_server(server.id);
             }
         }
@@ -121,7 +123,9 @@ impl Compute {
         let renumber = |forwards: &mut Forwards| forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address);
         for id in self.change_forwards(|forwards| new(forwards).is_some(), renumber) {
             if let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_on) {
-                (server.generation, server.is_reconciled, server.is_outdated) = (server.generation + 1, false, true);
+                server.generation = server.generation + 1;
+                server.is_reconciled = false;
+                server.is_outdated = true;
             }
         }
         self.follow_addresses_of(event.host, &event.addresses);

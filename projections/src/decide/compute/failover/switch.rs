@@ -46,8 +46,8 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn start_move_to_pool(&self, id: ServerId, to: &PoolRef) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
-        let (name, refuse) =
-            (&server.profile.name, |advice: String| Err(Refused::invalid("pool", &to.pool, advice)));
+        let name = &server.profile.name;
+        let refuse = |advice: String| Err(Refused::invalid("pool", &to.pool, advice));
         if *to == server.place {
             return refuse(format!("has {name} already; choose another pool or host"));
         }
@@ -174,7 +174,8 @@ impl<'a> Rules<'a> {
     fn replica(&self, server: &'a Server, host: HostId, id: Option<RecoveryPointId>) -> Result<&'a RecoveryPoint, Refused> {
         let mut there = self.compute.replicas(server).filter(|point| point.place.host == host);
         there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
-            let (host, name) = (self.host_name(host), &server.profile.name);
+            let host = self.host_name(host);
+            let name = &server.profile.name;
             let which = if id.is_some() { "no such" } else { "no" };
             let detail = format!(
                 "host {host} has {which} recovery point of {name}; see `palisade server points {name}`"

@@ -85,7 +85,8 @@ impl Rules<'_> {
         &self,
         seen: Vec<(ServerNetwork, BridgeState)>,
     ) -> Vec<Event> {
-        let (host, mut events) = (self.command.origin.host, Vec::new());
+        let host = self.command.origin.host;
+        let mut events = Vec::new();
         for (network, state) in seen.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
             // The network may have been added again with another bridge since the host made its
             // report.

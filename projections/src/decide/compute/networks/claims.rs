@@ -31,7 +31,8 @@ impl Server {
         let all = |spec: &ServerSpec| {
             Vec::from_iter(ip_addresses(spec).chain(spec.allowed_addresses().iter().copied()))
         };
-        let (kept, former) = (all(after), &mut self.former_addresses);
+        let kept = all(after);
+        let former = &mut self.former_addresses;
         if self.is_on || !matches!(self.condition.0, Condition::Stopped(_)) {
             former.extend(all(&self.profile));
         }

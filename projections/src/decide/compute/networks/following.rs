@@ -178,7 +178,8 @@ impl Compute {
 
     /// What a start on another host would mean, for each network that has something to say.
     pub fn move_warnings(&self, server: &Server) -> Vec<(MoveWarning, &ServerNetwork)> {
-        let (host, forwards) = (server.place.host, self.forwards_of(server.id));
+        let host = server.place.host;
+        let forwards = self.forwards_of(server.id);
         let warning = |network: &ServerNetwork| match self.follows(network) {
             AddressFailover::No if self.neighbours(server, network).next().is_some() => Some(MoveWarning::PartsServers),
             AddressFailover::No => Some(MoveWarning::AddressStays),
@@ -273,7 +274,8 @@ impl Compute {
     }
 
     fn trouble_of_route(&self, address: IpAddr) -> Option<Unreachable> {
-        let (holder, network) = (self.routes.holders.get(&address)?, self.network_with(address)?);
+        let holder = self.routes.holders.get(&address)?;
+        let network = self.network_with(address)?;
         match (self.follows(network), &holder.hook) {
             (AddressFailover::Hook, None) => Some(Unreachable::HookPending),
             (AddressFailover::Hook, Some(Err(_))) => Some(Unreachable::HookFailed),

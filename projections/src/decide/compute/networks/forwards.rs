@@ -66,7 +66,8 @@ impl<'a> Rules<'a> {
         at: Option<IpAddr>,
     ) -> Decided {
         let server = self.server_for_forwards(id)?;
-        let (name, known) = (&server.profile.name, self.compute.forwards_of(id));
+        let name = &server.profile.name;
+        let known = self.compute.forwards_of(id);
         self.require_inside_address(server)?;
         let (at, host) = match (known, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
@@ -216,7 +217,8 @@ impl<'a> Rules<'a> {
     ) -> Result<(), Refused> {
         for (server, forwards) in self.compute.forwards().filter(|(_, forwards)| forwards.outside.address == at) {
             if let Some(old) = forwards.outside.forwards.iter().find(|old| collides(**old, new, server.id == id)) {
-                let (ports, holder) = (old.to_ports(), self.describe_server_for_caller(server));
+                let ports = old.to_ports();
+                let holder = self.describe_server_for_caller(server);
                 let advice =
                     format!("overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports");
                 return Err(Refused::invalid("ports", &new.ports.to_string(), advice));

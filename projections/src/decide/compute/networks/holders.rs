@@ -118,7 +118,8 @@ impl Compute {
     pub(in crate::decide::compute) fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
         let generation = self.revision();
         for (_, holder) in self.routes.holders.iter_mut().filter(|(address, other_holder)| is_meant(**address, other_holder)) {
-            (holder.generation, holder.hook) = (generation, None);
+            holder.generation = generation;
+            holder.hook = None;
         }
     }
 

@@ -57,7 +57,8 @@ impl Compute {
 
     fn is_allowed_now(&self, server: &Server, packet: Filtered) -> bool {
         let spec = &server.profile;
-        let (is_off, allowed) = (spec.address_filter() == AddressFilter::Off, spec.allowed_addresses());
+        let is_off = spec.address_filter() == AddressFilter::Off;
+        let allowed = spec.allowed_addresses();
         match packet {
             Filtered::Mac(mac) => {
                 is_off

@@ -25,8 +25,8 @@ impl Compute {
         let others = hosts.chain(named_addresses(endpoints, network.range)).chain([network.gateway]);
         let of_sources = self.addresses_for_takeovers().map(|(_, address)| address);
         let taken: BTreeSet<IpAddr> = self.addresses().chain(others).chain(of_sources).collect();
-        let (whole, ranges) =
-            ((network.range.network(), network.range.broadcast()), self.further_ranges_in(network.range));
+        let whole = (network.range.network(), network.range.broadcast());
+        let ranges = self.further_ranges_in(network.range);
         let (first, last) = self.policy_of(network).give.map_or(whole, |give| (give.first, give.last));
         let is_routed = self.routing_of(network).is_routed;
         let range_of = |address: &IpAddr| ranges.iter().find(|range| range.contains(address));
@@ -209,7 +209,8 @@ impl Rules<'_> {
             mac: request.mac.filter(|mac| Some(*mac) != kept.mac),
         };
         self.check_choice(network, &chosen)?;
-        let (address, mac) = (request.address.or(kept.address), request.mac.or(kept.mac));
+        let address = request.address.or(kept.address);
+        let mac = request.mac.or(kept.mac);
         self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
         // A copy whose primary card was put on another bridge drops that card's other addresses, so
         // that it cannot reach the old bridge.

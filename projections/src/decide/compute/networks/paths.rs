@@ -171,7 +171,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn record_paths(&self, found: Vec<(String, GuestPath)>) -> Vec<Event> {
-        let (host, compute) = (self.command.origin.host, self.compute);
+        let host = self.command.origin.host;
+        let compute = self.compute;
         let event = |(network, mut path): (String, GuestPath)| {
             compute.network(&network).filter(|known| known.name == network)?;
             path.peers.retain(|(peer, _)| compute.host(*peer).is_some());

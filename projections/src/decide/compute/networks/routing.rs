@@ -126,7 +126,8 @@ impl Rules<'_> {
         spans: Option<bool>,
         on_move: Option<Option<String>>,
     ) -> Decided {
-        let (network, compute) = (self.network(name)?, self.compute);
+        let network = self.network(name)?;
+        let compute = self.compute;
         self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider changes how addresses follow their servers")?;
         let is_own = compute.is_own(network) == Some(true);

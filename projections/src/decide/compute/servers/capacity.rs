@@ -67,8 +67,8 @@ impl Compute {
 
     /// The event for a pool that has become nearly full, or has room again.
     fn judge_pool(&self, host: HostId, room: &PoolRoom) -> Option<PoolJudged> {
-        let (place, &PoolRoom { total_bytes, free_bytes, .. }) =
-            (PoolRef { host, pool: room.pool.clone() }, room);
+        let place = PoolRef { host, pool: room.pool.clone() };
+        let &PoolRoom { total_bytes, free_bytes, .. } = room;
         let was_nearly_full = self.is_nearly_full(&place);
         let least = if was_nearly_full { NEARLY_FULL_PERCENT.1 } else { NEARLY_FULL_PERCENT.0 };
         let is_nearly_full = free_bytes < percent_of(total_bytes, least);
@@ -196,7 +196,8 @@ impl Rules<'_> {
     }
 
     fn no_room_error(&self, place: &PoolRef, numbers: &str) -> Refused {
-        let (pool, host) = (&place.pool, self.host_name(place.host));
+        let pool = &place.pool;
+        let host = self.host_name(place.host);
         let detail =
             format!("the pool {pool} of host {host} {numbers}; `palisade storage grow` makes it larger");
         Refused::Conflict("no_capacity", detail)

@@ -146,8 +146,8 @@ impl<'a> Rules<'a> {
         if MAX_NAMES < names.len() {
             return Err(Refused::Full("names for one customer", MAX_NAMES));
         }
-        let (before, mut withdrawn) =
-            (self.compute.certificate_names(&customer), self.compute.certificate_additions());
+        let before = self.compute.certificate_names(&customer);
+        let mut withdrawn = self.compute.certificate_additions();
         withdrawn.retain(|CertificateChanged { server, name, .. }| {
             server.as_ref().is_some_and(|subject| subject.customer == customer)
                 && is_among(before, name)

@@ -145,7 +145,8 @@ impl<'a> Rules<'a> {
         let Some(taken) = task.result_of(Step::Snapshot) else {
             return self.compute.replicas(server).next_back().map(|point| RecoveryPoint { purpose, ..point.clone() });
         };
-        let (place, taken_at) = (task.at.clone(), self.to_clock_time(taken.at));
+        let place = task.at.clone();
+        let taken_at = self.to_clock_time(taken.at);
         let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
         is_there.then(|| RecoveryPoint {
             server: server.id,
@@ -172,7 +173,8 @@ impl<'a> Rules<'a> {
         is_on: Option<bool>,
     ) -> Decided {
         let kept = self.kept(id)?;
-        let (point, then) = (self.point_to_return_from(kept)?, &kept.server.profile);
+        let point = self.point_to_return_from(kept)?;
+        let then = &kept.server.profile;
         let name = name.unwrap_or_else(|| then.name.clone());
         if self.compute.named(&name).is_some() {
             let detail =
@@ -182,7 +184,8 @@ impl<'a> Rules<'a> {
         let nic = (!then.nics.is_empty()).then(NicRequest::default);
         // The other cluster knows the id, and would take this server for the one that it has.
         if kept.is_of_two_clusters {
-            let (point, name) = (point.id, Some(name));
+            let point = point.id;
+            let name = Some(name);
             return self.restore(NewRestore { point, name, nic, with_trunks: false, customer: None });
         }
         self.check_name_is_free(&name)?;
@@ -210,7 +213,8 @@ impl<'a> Rules<'a> {
     }
 
     fn point_to_return_from(&self, kept: &KeptServer) -> Result<&'a RecoveryPoint, Refused> {
-        let (name, point) = (&kept.server.profile.name, self.compute.point_of_kept(kept));
+        let name = &kept.server.profile.name;
+        let point = self.compute.point_of_kept(kept);
         if let Some(customer) = self.compute.removed_owner_of(kept.server.id) {
             let name = &customer.name;
             let detail = format!(
@@ -249,7 +253,8 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn purge(&self, kept: &KeptServer, cause: PurgeCause) -> Decided {
-        let (id, compute) = (kept.server.id, self.compute);
+        let id = kept.server.id;
+        let compute = self.compute;
         let (gone, rest): (Vec<_>, Vec<_>) =
             compute.points_of(id).iter().partition(|point| compute.is_kept_for_undelete(point));
         if gone.iter().any(|point| self.is_used_by_open_task(point)) {

@@ -219,7 +219,8 @@ impl<'a> Rules<'a> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let (place, is_done) = (task.at.clone(), *ending == TaskOutcome::Completed);
+        let place = task.at.clone();
+        let is_done = *ending == TaskOutcome::Completed;
         if let TaskKind::AddImage { name, source, mut offer } = task.work.clone() {
             let id = task.added_image_id();
             let (bytes, source) = match task.output_of(Step::Unpack).filter(|_| is_done) {

@@ -289,7 +289,8 @@ impl<'a> Rules<'a> {
         options: Vec<ServerOption>,
     ) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
-        let (before, mut after) = (server.profile.clone(), server.profile.clone());
+        let before = server.profile.clone();
+        let mut after = server.profile.clone();
         if let Some(name) = change.name.filter(|name| *name != before.name) {
             self.check_name_is_free(&name)?;
             after.name = name;
@@ -399,7 +400,8 @@ impl<'a> Rules<'a> {
         }
         self.require_active_host(server.place.host)?;
         if self.compute.pool_broken_since(&server.place).is_some() {
-            let (name, pool) = (&server.profile.name, &server.place.pool);
+            let name = &server.profile.name;
+            let pool = &server.place.pool;
             let detail = format!(
                 "{name} would not start again while its pool {pool} takes no writes; see `palisade alerts`"
             );
@@ -485,7 +487,9 @@ fn check_root_access(new: &NewServer, origin: &str, setup: Option<&SealedSetup>)
 }
 
 fn server_busy_error(server: &Server, task: &Task) -> Refused {
-    let (name, work, id) = (&server.profile.name, task.work.name(), task.id.to_string());
+    let name = &server.profile.name;
+    let work = task.work.name();
+    let id = task.id.to_string();
     let id = id.get(..8).unwrap_or_default();
     Refused::Conflict(
         "vps_busy",

@@ -150,7 +150,8 @@ pub(in crate::decide::compute) fn check_option(
 /// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
 /// and disk are bounded by the partition's quotas instead.
 pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOption) -> bool {
-    let (had, new) = (spec.options.as_slice(), std::slice::from_ref(option));
+    let had = spec.options.as_slice();
+    let new = std::slice::from_ref(option);
     let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
     match option {
         ServerOption::Cpus(_) | ServerOption::TimeZone(_) | ServerOption::Disk(_) => false,

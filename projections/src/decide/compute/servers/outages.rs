@@ -27,13 +27,15 @@ impl Rules<'_> {
         report: ServiceReport,
     ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id).filter(|server| server.is_on)?;
-        let (outages, until) = (self.compute.outages(), report.since.min(self.now.log));
+        let outages = self.compute.outages();
+        let until = report.since.min(self.now.log);
         // A report that comes again begins before the end that it has brought.
         let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
         let mut outage = match (outages.open_of(id), seen) {
             (Some(open), _) => open.clone(),
             (None, Some((from, cause))) => {
-                let (subject, host) = (server.subject(), server.place.host);
+                let subject = server.subject();
+                let host = server.place.host;
                 ServerOutage { subject, host, cause, is_observed: true, from, task: None, lost_since: None }
             }
             (None, None) => return None,
@@ -50,7 +52,8 @@ impl Rules<'_> {
             outage.from = from;
         }
         outage.is_observed |= is_new_run || seen.is_some();
-        let (until, calls_cut) = (until.max(outage.from), report.calls_cut.filter(|_| is_new_run));
+        let until = until.max(outage.from);
+        let calls_cut = report.calls_cut.filter(|_| is_new_run);
         let ended = OutageEnded { outage, until, calls_cut };
         let to_customer = self.model.outage_mail_for_customer(&ended, self.now.log).map(Event::from);
         // The mail about a telephone system waits for the count of its phones.
@@ -65,7 +68,8 @@ impl Rules<'_> {
         dataset: String,
         is_remote: bool,
     ) -> Option<Vec<Event>> {
-        let (host, state) = (self.command.origin.host, self.compute.repository(&dataset)?);
+        let host = self.command.origin.host;
+        let state = self.compute.repository(&dataset)?;
         let is_news = state.mounted_at.contains(&host) != is_remote;
         is_news.then(|| vec![RepositoryLocated { dataset, host, is_remote }.into()])
     }

@@ -98,7 +98,8 @@ impl Rules<'_> {
     /// The provider's mail about all servers that were taken over from one host, if this is the last
     /// of them to be back.
     pub(super) fn mail_after_takeovers(&self, task: &Task) -> Option<Event> {
-        let (compute, now) = (self.compute, self.now.log);
+        let compute = self.compute;
+        let now = self.now.log;
         let all = compute.takeovers_from(task.at.host, now);
         let is_starting = |other: &Task| {
             let is_fresh = other.end.as_ref().is_none_or(|(at, _)| now.since(*at) < LONGEST_WAIT);

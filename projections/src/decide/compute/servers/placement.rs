@@ -245,7 +245,8 @@ impl Rules<'_> {
             return Err(Refused::Conflict("host_draining", detail));
         }
         if needs.lacks_virtualization(capabilities) {
-            let (name, reason) = (self.host_name(host), &capabilities.virtualization);
+            let name = self.host_name(host);
+            let reason = &capabilities.virtualization;
             return Err(Refused::Conflict(
                 "no_virtualization",
                 format!(

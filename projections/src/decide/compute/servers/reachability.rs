@@ -166,8 +166,8 @@ impl<'a> Rules<'a> {
             CertificateChanged { change: CertificateChange::Remove, ..addition(Some(server.subject()), name) }
                 .into()
         };
-        let (removals, subject) =
-            (names.iter().map(removal).collect(), Subject { customer: to.to_owned(), ..server.subject() });
+        let removals = names.iter().map(removal).collect();
+        let subject = Subject { customer: to.to_owned(), ..server.subject() };
         (removals, lost_event(subject, Reachability { forwards: None, names }))
     }
 }

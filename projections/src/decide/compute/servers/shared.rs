@@ -158,7 +158,8 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn require_free_image(&self, server: &Server, to: &PoolRef) -> Result<(), Refused> {
         let compute = self.compute;
         if let Some(image) = compute.image_to_inherit(server.id, to) {
-            let (host, name) = (self.host_name(image.place.host), &server.profile.name);
+            let host = self.host_name(image.place.host);
+            let name = &server.profile.name;
             let detail =
                 format!("host {host} is removing earlier data of {name} from that pool; try again later");
             return Err(Refused::Conflict("still_in_use", detail));
@@ -171,7 +172,8 @@ impl Rules<'_> {
         let mut places = points.map(|point| &point.place).chain(left.map(|leftover| &leftover.place));
         match places.find(|place| place.host != to.host && compute.is_same_shared_pool(place, to)) {
             Some(other) if !compute.is_same_shared_pool(&server.place, to) => {
-                let (host, name) = (self.host_name(other.host), &server.profile.name);
+                let host = self.host_name(other.host);
+                let name = &server.profile.name;
                 let detail = format!(
                     "host {host} has earlier data of {name} in that pool; move it with `--to {host}`, or remove \
                      what `palisade server points {name}` lists there"

@@ -165,7 +165,8 @@ impl Compute {
             )
         };
         let mut free = Vec::from_iter(self.servers().filter(can_move).map(|server| (server, places(server))));
-        let (mut loads, mut moves) = (Loads::of(self), Vec::new());
+        let mut loads = Loads::of(self);
+        let mut moves = Vec::new();
         while moves.len() < MAX_BALANCE_MOVES {
             let all = free.iter().flat_map(|(server, places)| places.iter().map(move |place| (*server, place)));
             let gains = all
@@ -193,8 +194,10 @@ impl Compute {
         place: &PoolRef,
         loads: &Loads,
     ) -> Option<((usize, usize), u128, bool)> {
-        let (from, to) = (server.place.host, place.host);
-        let (before, after) = (loads.affinity_violations(server.id, from), loads.affinity_violations(server.id, to));
+        let from = server.place.host;
+        let to = place.host;
+        let before = loads.affinity_violations(server.id, from);
+        let after = loads.affinity_violations(server.id, to);
         let mended = (before.0.checked_sub(after.0)?, before.1.checked_sub(after.1)?);
         let shares = [(from, loads.booked(from)), (to, loads.booked(to) + server.profile.memory_bytes)];
         let [now, then] = shares.map(|(host, bytes)| self.share_of(host, bytes));
@@ -209,12 +212,13 @@ impl Rules<'_> {
     /// Chooses the host of a new server: first as its settings ask, then by room in the pool, and
     /// then the one whose memory is least full with it.
     pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
-        let (mut loads, id) = (Loads::of(self.compute), self.new_id());
+        let mut loads = Loads::of(self.compute);
+        let id = self.new_id();
         needs.must_fit.inspect(|spec| loads.relate(id, spec));
         let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
         self.compute.engine_hosts().filter_map(|host| self.place_on(host, needs).ok()).min_by_key(|place| {
-            let (host, share) =
-                (place.host, self.compute.share_of(place.host, loads.booked(place.host) + memory));
+            let host = place.host;
+            let share = self.compute.share_of(place.host, loads.booked(place.host) + memory);
             (
                 self.compute.is_away(host),
                 self.compute.is_apart(needs.nics, host),

@@ -62,7 +62,8 @@ impl Rules<'_> {
     /// Refuses to run a server that a site runs.
     pub(in crate::decide::compute) fn refuse_if_at_site(&self, server: &Server) -> Result<(), Refused> {
         let Some(away) = self.compute.taken_over_by(server.id) else { return Ok(()) };
-        let (name, site) = (&server.profile.name, &away.site);
+        let name = &server.profile.name;
+        let site = &away.site;
         let mut detail = format!(
             "the site {site} has taken {name} over; fetch it back with `palisade site failback {site} {name}`"
         );
@@ -90,7 +91,8 @@ impl Rules<'_> {
             events.extend(changes.filter(|change| !change.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
             let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
             let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
-                let (site, subject) = (site.to_owned(), kept.server.subject());
+                let site = site.to_owned();
+                let subject = kept.server.subject();
                 ServerLocationSet { site, subject, location: ServerLocation::AtSite }.into()
             });
             events.extend(at_site.take(1));
@@ -145,7 +147,8 @@ impl Rules<'_> {
         }
         let place = self.place_for_failback(server, to)?;
         let steps = if place == server.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
-        let (task, label) = (self.new_task_id(), self.label_for_replaced_data(server, "left-behind-")?);
+        let task = self.new_task_id();
+        let label = self.label_for_replaced_data(server, "left-behind-")?;
         let point = RecoveryPointId::new(self.unique_bytes(b"failback"));
         let mut events =
             self.end_tasks_or_refuse(server, |task| task.run().is_some() || self.waits_for_ever(task))?;
@@ -166,10 +169,8 @@ impl Rules<'_> {
             return own;
         }
         let store = self.compute.store_of(server);
-        let (with_room, any) = (
-            Requirements { store, ..Requirements::with_capacity(&server.profile) },
-            Requirements { store, ..Requirements::of(&server.profile) },
-        );
+        let with_room = Requirements { store, ..Requirements::with_capacity(&server.profile) };
+        let any = Requirements { store, ..Requirements::of(&server.profile) };
         if let Some(to) = to {
             return self.place_on(to, with_room);
         }
@@ -203,7 +204,8 @@ impl Rules<'_> {
             events.push(server_moved_event(server, &task.at));
             leftovers.push(leftover_in(&server.place, server.id, LeftoverKind::Diverged(task.epoch, task.point())));
         }
-        let (subject, purpose) = (server.subject(), SnapshotPurpose::SentToSite(site.clone()));
+        let subject = server.subject();
+        let purpose = SnapshotPurpose::SentToSite(site.clone());
         let taken_at = self.to_clock_time(self.now.log);
         let point = RecoveryPoint {
             server: server.id,

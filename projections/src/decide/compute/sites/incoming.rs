@@ -149,7 +149,9 @@ impl Rules<'_> {
             && is_unknown(&first.network)
             && nic == NicRequest::default()
         {
-            let (name, address, network) = (&old.name, first.address, &first.network);
+            let name = &old.name;
+            let address = first.address;
+            let network = &first.network;
             let detail = format!(
                 "{name} had the address {address} in the network {network}, which this cluster lacks; add it with \
                  `palisade network add`, choose another with --network, or use --isolated"
@@ -173,8 +175,10 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn import(&self, import: NewImport) -> Decided {
         let NewImport { new, host, pool, original, with_trunks } = import;
         self.rights.require(Privilege::ServerEdit)?;
-        let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
-        let (given, mut spec) = (new.spec.clone(), self.spec_of(new, original)?);
+        let is_on = new.is_on;
+        let original = original.map(|id| self.compute.own_id_of(id));
+        let given = new.spec.clone();
+        let mut spec = self.spec_of(new, original)?;
         self.refuse_second_unsized_import(&spec)?;
         // A machine that moves in has no manifest, and is switched off before its server starts.
         if let Some(original) = original {
@@ -235,7 +239,8 @@ impl Rules<'_> {
             return Err(Refused::Conflict("already_exists", detail));
         }
         let is_on = new.is_on;
-        let (given, mut profile) = (new.spec.clone(), self.spec_of(new, Some(id))?);
+        let given = new.spec.clone();
+        let mut profile = self.spec_of(new, Some(id))?;
         self.compute.set_apart(&mut profile, id, false);
         self.place_on(place.host, Requirements { pool: Some(&place.pool), ..Requirements::of(&profile) })?;
         self.require_room_for_server()?;
@@ -313,7 +318,8 @@ impl Rules<'_> {
         }
         // A manifest must not hand the copies of a known server to another partition. And a copy
         // that is older than its partition is of a removed customer of the same name.
-        let (accounts, named) = (&self.model.accounts, &copy.spec.customer);
+        let accounts = &self.model.accounts;
+        let named = &copy.spec.customer;
         let is_of_named = accounts.has_customer(named) && accounts.customer_since(named) <= copy.taken_at;
         let known = self.compute.granted_to(copy.server).map(|spec| &spec.customer);
         let customer = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);

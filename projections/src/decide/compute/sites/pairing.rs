@@ -114,7 +114,8 @@ impl Compute {
             was_off: false,
         };
         let own = self.sites.servers.entry(*server).or_insert_with(new);
-        (own.expected, own.offered_at) = (Some((*point, place.clone())), at);
+        own.expected = Some((*point, place.clone()));
+        own.offered_at = at;
     }
 
     pub(in crate::decide::compute) fn change_source_server(
@@ -126,7 +127,8 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_server_location(&mut self, set: &ServerLocationSet, at: Timestamp) {
-        let (id, site) = (set.subject.id, set.site.clone());
+        let id = set.subject.id;
+        let site = set.site.clone();
         let returning = if let ServerLocation::Returning(point) = set.location { Some(point) } else { None };
         if self.site(&site).is_some_and(|state| state.site.policy().is_some()) {
             let was_off = self.is_off_here(id);

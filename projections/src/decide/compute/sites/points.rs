@@ -249,7 +249,9 @@ impl Rules<'_> {
         let (_, place) = expected
             .filter(|(point, _)| *point == copy.point && !self.compute.is_point_of_another(*point, copy.server))
             .ok_or_else(|| Refused::NotFound("recovery point", copy.point.to_string()))?;
-        let (server, at, bytes) = (copy.server, self.now.clock, copy.bytes.unwrap_or(0));
+        let server = copy.server;
+        let at = self.now.clock;
+        let bytes = copy.bytes.unwrap_or(0);
         // Transfers side by side have each had all the room that was left when they began.
         if let Some(quota) = policy.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
             return Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)));

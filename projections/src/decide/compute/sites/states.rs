@@ -184,11 +184,13 @@ impl Rules<'_> {
         let is_barred = matches!(state, SourceState::Suspended | SourceState::Deleted);
         let has_changed = self.compute.reported_state_of(id).is_none_or(|known| known.state != state);
         let is_returning = self.compute.source_server(id).is_some_and(|server| server.returning.is_some());
-        let (was_stopped, server) = (self.compute.is_stopped_for_source(id), self.compute.server(id));
+        let was_stopped = self.compute.is_stopped_for_source(id);
+        let server = self.compute.server(id);
         let is_on = server.is_some_and(|server| server.is_on || (is_returning && !self.compute.is_off_here(id)));
         let is_stopped_here = is_barred && (was_stopped || (has_changed && is_on));
         let power = server.filter(|_| is_stopped_here != was_stopped && !is_returning).map(|server| {
-            let (subject, grace_seconds) = (server.subject(), server.profile.grace_seconds);
+            let subject = server.subject();
+            let grace_seconds = server.profile.grace_seconds;
             ServerPowerSet { subject, is_on: !is_stopped_here, grace_seconds }.into()
         });
         let set = SourceServerSet { site: site.to_owned(), server: id, state, settings, is_stopped_here };

@@ -181,8 +181,8 @@ impl<'a> Rules<'a> {
         let mut old = ServerSpec { customer: policy.customer.clone(), ..theirs.clone() };
         for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&address.network, policy) {
-                (address.network, address.address) =
-                    (name.clone(), in_range(address.address, range).unwrap_or(address.address));
+                address.network = name.clone();
+                address.address = in_range(address.address, range).unwrap_or(address.address);
             }
         }
         if self.check_name_is_free(&old.name).is_err() {
@@ -257,7 +257,8 @@ impl<'a> Rules<'a> {
         let Some(server_record) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
         };
-        let (server, task) = (&server_record.profile.name, TaskId::new(point.get()));
+        let server = &server_record.profile.name;
+        let task = TaskId::new(point.get());
         if server_record.place.host != policy.host {
             let host = self.host_name(policy.host);
             return refuse(format!(
@@ -279,7 +280,8 @@ impl<'a> Rules<'a> {
             }
             Some(_) => Ok(Vec::new()),
             None if is_last && !is_held => {
-                let (subject, grace_seconds) = (server_record.subject(), server_record.profile.grace_seconds);
+                let subject = server_record.subject();
+                let grace_seconds = server_record.profile.grace_seconds;
                 let stop = ServerPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
                 let location = ServerLocation::Returning(point);
                 Ok(vec![ServerLocationSet { site: name.to_owned(), subject, location }.into(), stop.into()])
@@ -287,7 +289,8 @@ impl<'a> Rules<'a> {
             None if is_last && self.compute.state_of(server_record) != ServerPhase::Stopped => Ok(Vec::new()),
             None => {
                 self.refuse_if_busy(server_record, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
-                let (at, purpose) = (server_record.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
+                let at = server_record.place.clone();
+                let purpose = SnapshotPurpose::FromSite(name.to_owned());
                 let work =
                     TaskKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
                 Ok(vec![TaskStarted { task, subject: Some(server_record.subject()), at, work, by: self.actor() }.into()])
@@ -342,7 +345,8 @@ fn feed_url(site: &str) -> Text {
 }
 
 fn subscription(site: &str, mode: RuleMode, by: Actor) -> Event {
-    let (feed, url) = (site_feed_name(site), feed_url(site));
+    let feed = site_feed_name(site);
+    let url = feed_url(site);
     Event::Feed(FeedEvent::Subscribed(FeedSubscribed {
         feed,
         url,

@@ -230,8 +230,10 @@ impl Certificates {
 
     pub(super) fn apply_issued(&mut self, issued: &CertificateIssued) {
         self.all.entry(Owner::of(issued.server.as_ref(), &issued.names)).and_modify(|record| {
-            (record.issued, record.failed, record.failures, record.wants_renewal) =
-                (Some(issued.clone()), None, 0, false);
+            record.issued = Some(issued.clone());
+            record.failed = None;
+            record.failures = 0;
+            record.wants_renewal = false;
             record.last_replace_at = record.replace_at.take().or(record.last_replace_at);
         });
     }
@@ -242,7 +244,8 @@ impl Certificates {
             self.limited.extend(failed.names.iter().map(|name| (domain_of(name).to_owned(), until)));
         }
         self.all.entry(Owner::of(failed.server.as_ref(), &failed.names)).and_modify(|record| {
-            (record.failed, record.failures) = (Some(failed.clone()), record.failures.saturating_add(1));
+            record.failed = Some(failed.clone());
+            record.failures = record.failures.saturating_add(1);
         });
     }
 
@@ -275,7 +278,8 @@ impl Compute {
                 self.server(*id).map(|server| (Some(server), server.profile.reachability().names.as_slice()))?
             }
         };
-        let (directory, limited) = (&self.acme()?.settings.directory, &self.certificates.limited);
+        let directory = &self.acme()?.settings.directory;
+        let limited = &self.certificates.limited;
         Some(Certificate { server, names, record, directory, limited })
     }
 

@@ -105,7 +105,8 @@ impl Compute {
     pub(super) fn follow_time_zone(&mut self, zone: &str) {
         let before = self.calendar().name();
         self.time_zone = Some(zone.to_owned());
-        let (after, follows) = (self.calendar().name(), self.has(Feature::NightWork));
+        let after = self.calendar().name();
+        let follows = self.has(Feature::NightWork);
         let own = self.plans.values_mut().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
         for plan in own.filter(|plan| follows && plan.schedule.time_zone == before) {
             after.clone_into(&mut plan.schedule.time_zone);

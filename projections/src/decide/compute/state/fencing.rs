@@ -57,7 +57,8 @@ impl Fencing {
 
     pub(super) fn apply_choice(&mut self, NetworkFenceSet { name, fence }: &NetworkFenceSet) {
         let network = self.network(name);
-        (network.fence, network.is_chosen) = (*fence, true);
+        network.fence = *fence;
+        network.is_chosen = true;
     }
 
     pub(super) fn apply_path(&mut self, PathProbed { host, network, path }: &PathProbed) {

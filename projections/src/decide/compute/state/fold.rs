@@ -295,15 +295,18 @@ impl Compute {
             ComputeEvent::TaskStepDone(done) => self.apply_step_done(done, at),
             ComputeEvent::TaskStepFailed(failed) => {
                 if let Some(task) = self.tasks.get_mut(&failed.task) {
-                    (task.failures, task.problem) =
-                        (task.failures.saturating_add(1), Some(failed.problem.clone()));
+                    task.failures = task.failures.saturating_add(1);
+                    task.problem = Some(failed.problem.clone());
                 }
             }
             ComputeEvent::TaskHandedOver(handed) => {
                 let Some(task) = self.tasks.get_mut(&handed.task) else { return };
-                (task.at, task.epoch, task.failures) = (handed.to.clone(), task.epoch.next(), 0);
+                task.at = handed.to.clone();
+                task.epoch = task.epoch.next();
+                task.failures = 0;
                 if let Some(server) = task.server().and_then(|id| self.servers.get_mut(&id)) {
-                    (server.place, server.epoch) = (task.at.clone(), task.epoch);
+                    server.place = task.at.clone();
+                    server.epoch = task.epoch;
                 }
             }
             ComputeEvent::TaskEnded(ended) => self.apply_task_ended(ended, at),
@@ -335,7 +338,8 @@ impl Compute {
             }
             ComputeEvent::SlotsReset(reset) => {
                 if let Some(plan) = self.plans.get_mut(&reset.schedule) {
-                    (plan.claimed_until, plan.first_slot) = (reset.after, reset.first);
+                    plan.claimed_until = reset.after;
+                    plan.first_slot = reset.first;
                 }
             }
             ComputeEvent::RunClaimed(claimed) => self.apply_run_claimed(claimed, command, at),
@@ -394,7 +398,8 @@ impl Compute {
             }
         }
         self.change_desired_state(id, |server| {
-            (server.is_on, server.stop_grace) = (set.is_on, set.grace_seconds);
+            server.is_on = set.is_on;
+            server.stop_grace = set.grace_seconds;
             server.longest_grace = server.longest_grace.max(set.grace_seconds);
         });
     }
@@ -416,7 +421,8 @@ impl Compute {
     fn apply_step_done(&mut self, TaskStepDone { task: id, step, output }: &TaskStepDone, at: Timestamp) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.done.push(StepResult { step: *step, at, output: output.clone() });
-        (task.failures, task.problem) = (0, None);
+        task.failures = 0;
+        task.problem = None;
         // The server stays on its host, and must not be shown as running until it runs again.
         if *step == Step::Stop
             && matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. })
@@ -424,7 +430,8 @@ impl Compute {
         {
             let stop = if let Output::Stopped(stop) = output { Some(*stop) } else { None };
             self.change_desired_state(server, |server| {
-                (server.condition, server.last_stop) = ((Condition::Stopped(stop), at), stop.or(server.last_stop));
+                server.condition = (Condition::Stopped(stop), at);
+                server.last_stop = stop.or(server.last_stop);
                 server.former_addresses.clear();
             });
         }
@@ -441,7 +448,8 @@ impl Compute {
             self.hosts.insert(host, EngineHost { capabilities, is_answering: true, failed_at, lease_seconds });
             self.pass_images_on();
         } else if let Some(known) = self.hosts.get_mut(&host) {
-            (known.is_answering, known.failed_at) = (false, at);
+            known.is_answering = false;
+            known.failed_at = at;
         }
     }
 
@@ -543,7 +551,8 @@ impl Compute {
     ) {
         if let Some(server) = self.servers.get_mut(&id) {
             change(server);
-            (server.generation, server.is_reconciled) = (server.generation + 1, false);
+            server.generation = server.generation + 1;
+            server.is_reconciled = false;
         }
     }
 
@@ -561,10 +570,12 @@ impl Compute {
             server.former_addresses.clear();
         }
         if server.is_mac_live && !server.is_outdated {
-            (server.generation, server.is_reconciled) = (server.generation + 1, false);
+            server.generation = server.generation + 1;
+            server.is_reconciled = false;
         }
         if let Condition::Stopped(stop) = condition {
-            (server.last_stop, server.longest_grace) = (stop.or(server.last_stop), server.profile.grace_seconds);
+            server.last_stop = stop.or(server.last_stop);
+            server.longest_grace = server.profile.grace_seconds;
         }
     }
 
@@ -574,7 +585,8 @@ impl Compute {
             if former.host != to.host {
                 server.former_place = Some(former);
             }
-            (server.condition, server.is_outdated) = ((Condition::Stopped(None), at), false);
+            server.condition = (Condition::Stopped(None), at);
+            server.is_outdated = false;
             server.waived_at = None;
             server.former_addresses.clear();
         });

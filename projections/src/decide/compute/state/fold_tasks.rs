@@ -48,9 +48,12 @@ impl Compute {
 
     pub(super) fn apply_task_plan(&mut self, TaskPlanned { task: id, steps, cause }: &TaskPlanned) {
         let Some(task) = self.tasks.get_mut(id) else { return };
-        (task.planned, task.cause) = (Some(steps.clone()), cause.clone());
+        task.planned = Some(steps.clone());
+        task.cause = cause.clone();
         if cause.is_some() {
-            (task.epoch, task.failures, task.problem) = (task.epoch.next(), 0, None);
+            task.epoch = task.epoch.next();
+            task.failures = 0;
+            task.problem = None;
             self.enter_epoch(*id);
         }
     }
@@ -248,7 +251,8 @@ impl Compute {
             copied_to: BTreeMap::new(),
             replaced: BTreeSet::new(),
         });
-        (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
+        plan.schedule = schedule.clone();
+        plan.claimed_until = at;
         self.servers
             .values_mut()
             .filter(|server| !plan.follows_defaults && plan.copies_to_destination(server))

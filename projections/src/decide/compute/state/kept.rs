@@ -237,9 +237,11 @@ impl Compute {
         self.kept.customers.iter_mut().for_each(|customer| _ = customer.servers.remove(&id));
         let Some((kept, server)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
         // An attempt that fails has used its epoch up.
-        (kept.server.epoch, server.epoch, server.created_at) = (*epoch, *epoch, kept.server.created_at);
-        (server.history.original, server.history.restored_from) =
-            (kept.server.history.original, kept.server.history.restored_from);
+        kept.server.epoch = *epoch;
+        server.epoch = *epoch;
+        server.created_at = kept.server.created_at;
+        server.history.original = kept.server.history.original;
+        server.history.restored_from = kept.server.history.restored_from;
         self.customer_limits.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
         self.service_facts.extend(kept.service.clone().map(|facts| (id, facts)));
         // The owner sees the attacks on an address from this time on.
@@ -369,7 +371,8 @@ impl Compute {
         let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.customer == customer).map(|entry| entry.0));
         let is_his = |kept_customer: &&mut KeptCustomer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer;
         if let Some(customer) = self.kept.customers.iter_mut().find(is_his) {
-            (customer.stage, customer.owned) = (CustomerStage::Removed, owned.clone());
+            customer.stage = CustomerStage::Removed;
+            customer.owned = owned.clone();
             self.give_data(&owned, SYSTEM);
         }
         self.drop_removal(customer);
@@ -393,8 +396,10 @@ impl Compute {
         }
         let mut all = self.kept.customers.iter_mut();
         let Some(customer) = all.find(|kept_customer| kept_customer.removed_at == event.removed_at) else { return };
-        (customer.stage, customer.customer) = (CustomerStage::Returning, name.clone());
-        let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
+        customer.stage = CustomerStage::Returning;
+        customer.customer = name.clone();
+        let owned = customer.owned.clone();
+        let settings = std::mem::take(&mut customer.settings);
         let Settings { quotas, limits, description, call_records, toll_fraud_settings, home, lists, offered, open, grants } =
             settings;
         if let Some(grants) = grants {
@@ -429,7 +434,8 @@ impl Compute {
             let owned = std::mem::take(&mut customer.owned);
             self.abandoned.retain(|_, (id, _)| !owned.contains(id) || self.servers.contains_key(id));
             self.kept.servers.retain(|id, _| !owned.contains(id) || self.servers.contains_key(id));
-            (customer.stage, customer.owned) = (CustomerStage::Purging, owned);
+            customer.stage = CustomerStage::Purging;
+            customer.owned = owned;
         }
         self.forget_purged_customers();
     }

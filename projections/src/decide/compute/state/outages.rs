@@ -150,13 +150,15 @@ impl Outages {
     }
 
     fn keep(&mut self, record: OutageRecord, usage: &UsageBook) {
-        let (outage, until) = (&record.outage, record.until.unwrap_or_default());
+        let outage = &record.outage;
+        let until = record.until.unwrap_or_default();
         let id = outage.subject.id;
         self.ends.insert(id, until);
         if until <= outage.from {
             return;
         }
-        let (first, last) = (usage.month_at(outage.from).0, usage.month_at(until).0);
+        let first = usage.month_at(outage.from).0;
+        let last = usage.month_at(until).0;
         for month in (first..=last).rev().take(MAX_MONTHS).map(Month) {
             let sums = self.months.entry(month).or_default().entry((outage.subject.customer.clone(), id));
             sums.or_default().add(outage, usage.part_in(month, outage.from, until));
@@ -193,8 +195,10 @@ impl Compute {
 
     /// A server has one outage at a time. It keeps the cause that began it.
     fn begin_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp) -> Option<&mut ServerOutage> {
-        let (server, from) = (self.servers.get(&id)?, from.max(self.outages.last_end(id)));
-        let (subject, host) = (server.subject(), server.place.host);
+        let server = self.servers.get(&id)?;
+        let from = from.max(self.outages.last_end(id));
+        let subject = server.subject();
+        let host = server.place.host;
         let outage =
             ServerOutage { subject, host, cause, is_observed: false, from, task: None, lost_since: None };
         let record = OutageRecord { outage, until: None, calls_cut: None, phones: None };
@@ -203,7 +207,8 @@ impl Compute {
 
     fn observe_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp, task: Option<TaskId>) {
         if let Some(outage) = self.begin_outage(id, cause, from) {
-            (outage.is_observed, outage.task) = (true, task.or(outage.task));
+            outage.is_observed = true;
+            outage.task = task.or(outage.task);
         }
     }
 
@@ -278,7 +283,8 @@ impl Compute {
     fn hand_outage_over(&mut self, id: ServerId, customer: &str, at: Timestamp) {
         let Some(mut record) = self.outages.open.get(&id).cloned() else { return };
         self.outages.end(id, at, &self.usage);
-        (record.outage.from, record.outage.subject.customer) = (at, customer.to_owned());
+        record.outage.from = at;
+        record.outage.subject.customer = customer.to_owned();
         self.outages.open.insert(id, record);
     }
 
@@ -294,8 +300,10 @@ impl Compute {
 
     fn follow_step(&mut self, TaskStepDone { task: task_id, step, output }: &TaskStepDone, at: Timestamp) -> Option<()> {
         let task = self.task(*task_id)?;
-        let (server, task_id) = (self.server(task.server()?)?, Some(task.id));
-        let (id, runs) = (server.id, server.is_on && matches!(server.condition.0, Condition::Running(_)));
+        let server = self.server(task.server()?)?;
+        let task_id = Some(task.id);
+        let id = server.id;
+        let runs = server.is_on && matches!(server.condition.0, Condition::Running(_));
         if let Output::Arrived(millis) = output {
             let pause = Duration::from_millis((*millis).into());
             if NOTICED_PAUSE <= pause && self.outages.open_of(id).is_none() {
@@ -330,7 +338,9 @@ impl Compute {
     /// A failback brings all writes along.
     fn note_loss(&mut self, task: TaskId) -> Option<()> {
         let task = self.task(task).filter(|task| task.result_of(Step::LastFetch).is_none())?;
-        let (id, point, task_id) = (task.server()?, task.source_point()?, task.id);
+        let id = task.server()?;
+        let point = task.source_point()?;
+        let task_id = task.id;
         let taken_at = self.points_of(task.reads()?).iter().find(|recovery_point| recovery_point.id == point)?.taken_at;
         let open = self.outages.open.get_mut(&id).filter(|open| open.outage.task == Some(task_id))?;
         open.outage.lost_since = Some(taken_at);

@@ -106,7 +106,8 @@ impl Compute {
         let routine = |id: &ServerId| {
             let server = self.server(*id)?;
             let schedule = server.safety.copy_schedule()?;
-            let (run, base) = (self.plan(schedule)?.runs.back()?.id, self.newest_replica(server, schedule)?);
+            let run = self.plan(schedule)?.runs.back()?.id;
+            let base = self.newest_replica(server, schedule)?;
             let routine = Routine {
                 schedule: schedule.clone(),
                 run,
@@ -178,7 +179,8 @@ impl Compute {
         let (Some(server), Some(plan)) = (self.server(id), self.plan(&routine.schedule)) else { return };
         let Destination::AnyHost(keep) = plan.schedule.destination else { return };
         let purpose = SnapshotPurpose::Replica(routine.schedule.clone());
-        let (place, profile) = (routine.to.clone(), server.profile.clone());
+        let place = routine.to.clone();
+        let profile = server.profile.clone();
         let point = RecoveryPoint { server: id, id: routine.point, place, purpose, taken_at: routine.at, profile };
         let base = RecoveryPoint {
             place: routine.from.clone(),

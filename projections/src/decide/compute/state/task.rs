@@ -357,7 +357,8 @@ impl Tally {
             sum.millis = sum.millis.saturating_add(rate.millis);
             sum.busy_millis = sum.busy_millis.saturating_add(rate.busy_millis);
             if self.largest <= rate.bytes {
-                (self.largest, sum.limiter) = (rate.bytes, rate.limiter);
+                self.largest = rate.bytes;
+                sum.limiter = rate.limiter;
             }
         }
     }

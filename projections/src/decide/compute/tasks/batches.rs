@@ -126,7 +126,8 @@ impl Rules<'_> {
             let detail = "too many batches are at work; wait for the end of one, or cancel it";
             return Err(Refused::Conflict("list_full", detail.to_owned()));
         }
-        let (batch, Rights { user, token, .. }) = (self.new_batch_id(), &self.rights);
+        let batch = self.new_batch_id();
+        let Rights { user, token, .. } = &self.rights;
         Ok(vec![BatchOrdered { batch, work, servers, by: self.actor(), user: *user, token: *token }.into()])
     }
 
@@ -168,7 +169,8 @@ impl Rules<'_> {
                 .running()
                 .filter(|_| batch.update.is_none())
                 .filter_map(|item| self.end_of_item(work.action, item));
-            let (mut events, mut items) = (Vec::new(), Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY)));
+            let mut events = Vec::new();
+            let mut items = Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY));
             if items.is_empty() && batch.waiting().next().is_some() {
                 let Some(rights) = self.rights_of_author(&batch.order) else {
                     return Some(vec![BatchCancelled { batch: *id }.into()]);
@@ -195,7 +197,8 @@ impl Rules<'_> {
 
     /// An entry begins the work of one server, so that its audit record is of one customer.
     fn next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
-        let (work, server) = (batch.order.work, batch.waiting().next()?);
+        let work = batch.order.work;
+        let server = batch.waiting().next()?;
         if batch.overruled.contains(&server) {
             return Some((Vec::new(), vec![BatchItem { server, task: None, state: BatchItemState::Cancelled }]));
         }
@@ -249,7 +252,8 @@ impl Rules<'_> {
 
     /// Several servers share a run of each job, which keeps to the hosts' bounds on copies.
     fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
-        let (mut by_schedule, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new(), Vec::new());
+        let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
+        let mut items = Vec::new();
         for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
             match self.schedules_that_copy(server, batch.order.work.action == BatchAction::Backup) {
                 Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,

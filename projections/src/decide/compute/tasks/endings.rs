@@ -113,7 +113,8 @@ impl Rules<'_> {
             | TaskKind::Update { .. }
             | TaskKind::Restart => {}
             TaskKind::Stop { grace_seconds } => {
-                let (subject, grace_seconds) = (server.subject(), *grace_seconds);
+                let subject = server.subject();
+                let grace_seconds = *grace_seconds;
                 events.extend(server.is_on.then(|| ServerPowerSet { subject, is_on: false, grace_seconds }.into()));
             }
             TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Import => {
@@ -141,7 +142,8 @@ impl Rules<'_> {
                 }
                 // Administrators stop a server to prepare its takeover, so one that was stopped
                 // before is started again.
-                let (subject, grace_seconds) = (server.subject(), server.profile.grace_seconds);
+                let subject = server.subject();
+                let grace_seconds = server.profile.grace_seconds;
                 let is_started =
                     !server.is_on && !task.is_switched_off && self.compute.taken_over_by(server.id).is_none();
                 events.extend(is_started.then(|| ServerPowerSet { subject, is_on: true, grace_seconds }.into()));
@@ -166,7 +168,9 @@ impl Rules<'_> {
         let snapshot = task.result_of(Step::Snapshot);
         let taken_at = self.to_clock_time(snapshot.map_or(task.started_at, |done| done.at));
         for (place, purpose) in copies.into_iter().take(if *to == task.at { 1 } else { 2 }) {
-            let (id, place, profile) = (task.point(), place.clone(), server.profile.clone());
+            let id = task.point();
+            let place = place.clone();
+            let profile = server.profile.clone();
             let point = RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile };
             self.keep_point_and_prune(task, point, events, leftovers);
         }
@@ -179,7 +183,8 @@ impl Rules<'_> {
     /// address stored in that point, since software licences are bound to it, unless another server
     /// has taken it. The IP addresses stay as they are.
     fn takeover_events(&self, server: &Server, to: &PoolRef, point: RecoveryPointId) -> Vec<Event> {
-        let (before, mut after) = (server.profile.clone(), server.profile.clone());
+        let before = server.profile.clone();
+        let mut after = server.profile.clone();
         let mut mac_held_by = None;
         for then in self.compute.point(server.id, point, to).iter().flat_map(|point| &point.profile.nics) {
             let holder = self.compute.other_server_with_mac(then.mac, Some(server.id));

@@ -140,8 +140,8 @@ impl Rules<'_> {
                 .collect();
             return vec![TaskPlanned { task: task.id, steps, cause: None }.into()];
         }
-        let (name, host) =
-            (task.subject.as_ref().map_or("", |subject| &subject.name), self.host_name(task.host()));
+        let name = task.subject.as_ref().map_or("", |subject| &subject.name);
+        let host = self.host_name(task.host());
         let detail = FailureSentence::NotLive.with(&[&name, &host, &problem]);
         self.end(task, TaskOutcome::Failed(Problem::new(problem.code, detail)))
     }
@@ -195,8 +195,9 @@ impl Rules<'_> {
         if let Some(Output::Cancelled(by)) = task.output_of(Step::Migrate) {
             return Some(TaskOutcome::Cancelled(by.clone()));
         }
-        let (cause, name, source) =
-            (task.cause.as_ref()?, &task.subject.as_ref()?.name, self.host_name(task.at.host));
+        let cause = task.cause.as_ref()?;
+        let name = &task.subject.as_ref()?.name;
+        let source = self.host_name(task.at.host);
         Some(TaskOutcome::Failed(Problem::new(
             cause.code,
             format!("the live move has failed, so {name} goes on at {source}: {cause}"),

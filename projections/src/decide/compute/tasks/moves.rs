@@ -97,8 +97,10 @@ impl Rules<'_> {
 
     /// The reason to roll a move back although the step `done` succeeded, if there is one.
     pub(super) fn reason_to_undo_move(&self, task: &Task, done: Step) -> Option<Problem> {
-        let (server, to) = (self.compute.server(task.server()?)?, self.host_name(task.work.target()?.host));
-        let (name, source) = (&server.profile.name, self.host_name(task.at.host));
+        let server = self.compute.server(task.server()?)?;
+        let to = self.host_name(task.work.target()?.host);
+        let name = &server.profile.name;
+        let source = self.host_name(task.at.host);
         match (done, task.output_of(done)?, &task.cause) {
             (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && server.is_on => {
                 let why = sent.fallback.as_deref().unwrap_or("the two pools have no snapshot in common");
@@ -171,7 +173,9 @@ impl Rules<'_> {
             return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { purpose, ..base.clone() }));
         };
         let stopped_at = self.compute.taken_over_by(server.id).map_or(taken.at, |away| away.since);
-        let (id, taken_at, profile) = (task.last_point(), self.to_clock_time(stopped_at), server.profile.clone());
+        let id = task.last_point();
+        let taken_at = self.to_clock_time(stopped_at);
+        let profile = server.profile.clone();
         let point = RecoveryPoint { server: server.id, id, place: task.at.clone(), purpose, taken_at, profile };
         let base =
             RecoveryPoint { place: to.clone(), purpose: SnapshotPurpose::Base(task.at.clone()), ..point.clone() };
@@ -194,7 +198,8 @@ impl Rules<'_> {
     pub(super) fn explain_target_problem(&self, task: &Task, problem: Problem) -> Problem {
         let is_check = matches!(task.step(), Some(Step::CheckTarget | Step::RecheckTarget));
         let Some(subject) = task.subject.as_ref().filter(|_| is_check) else { return problem };
-        let (host, name) = (self.host_name(task.host()), &subject.name);
+        let host = self.host_name(task.host());
+        let name = &subject.name;
         let verb = if task.repository.is_some() { "restore" } else { "run" };
         Problem::new(
             problem.code,

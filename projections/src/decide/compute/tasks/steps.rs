@@ -15,7 +15,8 @@ impl Compute {
     /// The steps of a job that starts now. A step occurs once in a job.
     pub(super) fn current_steps(&self, work: &TaskKind, at: &PoolRef, server: Option<ServerId>) -> Vec<Step> {
         use TaskKind::{Clone, Create, RestoreTest, Import, Move, Restore, Takeover};
-        let (to, mut steps) = (work.target().unwrap_or(at), local_steps(work, at).to_vec());
+        let to = work.target().unwrap_or(at);
+        let mut steps = local_steps(work, at).to_vec();
         if matches!(work, Move { .. }) && self.is_same_shared_pool(at, to) {
             steps = vec![Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start];
         } else if matches!(work, Takeover { .. }) && self.is_same_shared_pool(at, to) {

@@ -278,7 +278,8 @@ impl Rules<'_> {
     /// Stops a batch in which an update has failed, or else takes one of its turns further.
     pub(super) fn advance_update(&self, batch: &Batch) -> Option<Vec<Event>> {
         batch.update.as_ref()?;
-        let (id, by) = (batch.order.batch, &batch.order.by);
+        let id = batch.order.batch;
+        let by = &batch.order.by;
         let has_failed = |task: &Task| {
             let is_given_up = task.end.as_ref().is_some_and(|(_, end)| *end != TaskOutcome::Completed);
             task.may_have_updated() && (task.cause.is_some() || is_given_up || task.has_changed_nothing())
@@ -305,7 +306,8 @@ impl Rules<'_> {
         let Some((task, server)) = self.compute.update_in(batch, item.server).zip(self.compute.server(item.server)) else {
             return Some(UpdateFollowUp::End(BatchItemState::Cancelled));
         };
-        let (name, state) = (&server.profile.name, end_of(task)?);
+        let name = &server.profile.name;
+        let state = end_of(task)?;
         if let Some(rollback) = item.task.filter(|id| *id != task.id).and_then(|id| self.compute.task(id)) {
             return self.end_of_rollback(rollback, server).map(|follow_up| UpdateFollowUp::End(failed(task, &follow_up)));
         }
@@ -335,7 +337,8 @@ impl Rules<'_> {
 
     /// What has become of a server that was to be rolled back; `None` while that lasts.
     fn end_of_rollback(&self, rollback: &Task, server: &Server) -> Option<String> {
-        let (name, kept) = (&server.profile.name, rollback.label().unwrap_or_default());
+        let name = &server.profile.name;
+        let kept = rollback.label().unwrap_or_default();
         let ended = end_of(rollback)?;
         Some(if let BatchItemState::Failed(why) = ended {
             format!("{name} could not be rolled back: {why}")

@@ -31,7 +31,8 @@ pub(super) fn narrowed(
     }
     let known_source = |scope| model.known_sources.within(network_of(address, scope), at);
     let is_known_source = |scope| known_source(scope).next().is_some();
-    let (site, site_scope) = (PhonesSpared::source_of(address), Scope::Prefix(SITE_PREFIX));
+    let site = PhonesSpared::source_of(address);
+    let site_scope = Scope::Prefix(SITE_PREFIX);
     let (source, scope) = match offence.scope {
         Scope::PortAtSystem(_) | Scope::AroundPhones => (offence.source, offence.scope),
         scope if !is_known_source(scope) => (offence.source, scope),
@@ -55,7 +56,8 @@ pub(super) fn narrowed(
 /// The block at the attacked system; `None` if one that is as severe is in force there.
 pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let BlockReason::Attack { victim, .. } = offence.reason else { return None };
-    let (source, scope) = (offence.source, offence.scope);
+    let source = offence.source;
+    let scope = offence.scope;
     let (sanction, until) = match offence.due {
         DueBlock::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
         DueBlock::Block => {

@@ -61,7 +61,8 @@ fn the_oldest_make_room_and_erasure_leaves_the_state_of_a_log_without_them() {
     let many = (0..MAX_KNOWN_SOURCE_PAIRS as u32).map(|number| pair(number, 1, 1)).collect();
     let mut log = vec![(1, KnownSourcesSeen { pairs: many }.into()), (2, phones(0, 1, 2)), (3, phones(0, 2, 1))];
     log.extend((0..=MAX_PARTNERS as u32).map(|number| (4 + u64::from(number), partner(number, 3))));
-    let (full, now) = (fold(&log), 2 * HOUR);
+    let full = fold(&log);
+    let now = 2 * HOUR;
     assert_eq!(full.pairs(at(now)).count(), MAX_KNOWN_SOURCE_PAIRS + MAX_PARTNERS);
     assert_eq!(rows(&full, now)[..3], [(0, 1, 2, false), (0, 2, 1, false), (1, 3, 0, true)]);
     let cut = RetentionCut { chapter: ChapterNumber::new(1), last: LogIndex::new(2), by: Actor::System };

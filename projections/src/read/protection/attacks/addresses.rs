@@ -57,12 +57,14 @@ impl Addresses {
         let before_v6 = self.v4.len();
         let places = match filter.network() {
             Some(IpNet::V4(network)) => {
-                let (first, last) = (network.network().to_bits(), network.broadcast().to_bits());
+                let first = network.network().to_bits();
+                let last = network.broadcast().to_bits();
                 let end = self.v4.partition_point(|address| *address <= last);
                 self.v4.partition_point(|address| *address < first)..end
             }
             Some(IpNet::V6(network)) => {
-                let (first, last) = (network.network().to_bits(), network.broadcast().to_bits());
+                let first = network.network().to_bits();
+                let last = network.broadcast().to_bits();
                 let end = self.v6.partition_point(|address| *address <= last);
                 before_v6 + self.v6.partition_point(|address| *address < first)..before_v6 + end
             }

@@ -128,7 +128,8 @@ impl Outline {
         };
         let segments = segments.into_iter().map(segment).collect::<Result<Vec<_>, _>>()?;
         let held = segments.iter().map(|segment| segment.len()).fold(tail.len(), usize::saturating_add);
-        let (rows, tail) = (held.saturating_sub(gone), tail.into_iter().map(Arc::new).collect());
+        let rows = held.saturating_sub(gone);
+        let tail = tail.into_iter().map(Arc::new).collect();
         Ok(AttackLog { segments, gone, tail, rows, text_bytes, dropped, ..AttackLog::default() })
     }
 }

@@ -81,10 +81,12 @@ impl Codes {
     /// Marks the rows whose code is within a run. The first mark belongs to row `from`.
     pub(super) fn mark_run(&self, run: &RangeInclusive<u16>, from: usize, marks: &mut [u8]) {
         let range = from..from.saturating_add(marks.len());
-        let (least, width) = (*run.start(), run.end() - run.start());
+        let least = *run.start();
+        let width = run.end() - run.start();
         match self {
             Self::Few(codes) => {
-                let ([least, _], [width, _]) = (least.to_le_bytes(), width.to_le_bytes());
+                let [least, _] = least.to_le_bytes();
+                let [width, _] = width.to_le_bytes();
                 mark(part(codes, range), marks, |code| code.wrapping_sub(least) <= width);
             }
             Self::Many(codes) => mark(part(codes, range), marks, |code| code.wrapping_sub(least) <= width),

@@ -141,7 +141,8 @@ mod tests {
     #[test]
     fn joined_columns_drop_unused_values() {
         let numbers = |range: Range<u32>| range.map(|number| (number * 7) % 600).collect::<Vec<_>>();
-        let (one, two) = (numbers(0..700), numbers(700..1_000));
+        let one = numbers(0..700);
+        let two = numbers(700..1_000);
         let column = |items: &[u32]| Column::<Vec<u32>>::of(items.iter().copied(), Lookup::ByValue);
         let parts = (column(&one), column(&two));
         let joined = Column::join(&[(&parts.0, 650..700), (&parts.1, 0..100)], Lookup::ByValue);
@@ -160,7 +161,8 @@ mod tests {
     #[test]
     fn a_full_segment_may_have_another_value_in_each_row() {
         let column = |items: Range<u32>| Column::<Vec<u32>>::of(items.rev(), Lookup::Scan);
-        let (one, two) = (column(32_768..65_536), column(0..32_768));
+        let one = column(32_768..65_536);
+        let two = column(0..32_768);
         let joined = Column::join(&[(&one, 0..32_768), (&two, 0..32_768)], Lookup::ByValue);
         assert!((0..65_536).map(|row| joined.get(row).unwrap()).eq((0..65_536).rev()));
         assert_eq!(joined.rows.counts(0..65_536), vec![1; 65_536]);

@@ -40,7 +40,8 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
     /// The place of a known value. An unknown one gets a slot for `place`, if one is free.
     #[inline(always)]
     fn find_or_claim(&mut self, value: T, place: usize) -> Option<usize> {
-        let (first, mask) = (first_slot(value), self.slots.len() - 1);
+        let first = first_slot(value);
+        let mask = self.slots.len() - 1;
         for probe in 0..MAX_PROBES {
             let slot = self.slots.get_mut(first.wrapping_add(probe) & mask)?;
             let Some(known) = (*slot as usize).checked_sub(1) else {
@@ -72,7 +73,8 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
         let mut listed: Vec<(T, usize)> = self.values.into_iter().zip(0..).collect();
         // Sorted dictionaries leave sorted runs: what a stable sort is best at.
         listed.sort_by_key(|(value, _)| *value);
-        let (mut sorted, mut places) = (Vec::with_capacity(listed.len()), vec![0; listed.len()]);
+        let mut sorted = Vec::with_capacity(listed.len());
+        let mut places = vec![0; listed.len()];
         for (value, place) in listed {
             if sorted.last() != Some(&value) {
                 sorted.push(value);

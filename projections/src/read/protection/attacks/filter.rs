@@ -221,7 +221,10 @@ struct Word {
 
 /// Splits a text at blanks outside of quotes. The last quotes may be open while the user types.
 fn words(text: &str) -> Vec<Word> {
-    let (mut words, mut word, mut is_quoted, mut was_quoted) = (Vec::new(), Word::default(), false, false);
+    let mut words = Vec::new();
+    let mut word = Word::default();
+    let mut is_quoted = false;
+    let mut was_quoted = false;
     for character in text.chars() {
         match character {
             '"' => {
@@ -366,8 +369,10 @@ mod tests {
             ("10.1.35.0/24", "Rack 35", "City"),
             ("10.1.36.0/24", "Rack 36", ""),
         ] {
-            let (name, customer) = (Text::new(name.as_bytes()), Text::new(customer.as_bytes()));
-            let (network, by) = (network.parse().unwrap(), Actor::System);
+            let name = Text::new(name.as_bytes());
+            let customer = Text::new(customer.as_bytes());
+            let network = network.parse().unwrap();
+            let by = Actor::System;
             let named = SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by });
             names.endpoints.evolve(&named, (LogIndex::new(1), Timestamp::ZERO));
         }

@@ -24,7 +24,8 @@ impl Numbers {
             return Self { least, bits, words: Vec::new() };
         }
         let mut words = Vec::with_capacity((numbers.len() * bits as usize).div_ceil(64));
-        let (mut word, mut filled) = (0, 0);
+        let mut word = 0;
+        let mut filled = 0;
         for number in numbers {
             let number = number - least;
             word |= number << filled;
@@ -44,7 +45,8 @@ impl Numbers {
     #[inline]
     pub(super) fn get(&self, place: usize) -> u64 {
         let bit = place * self.bits as usize;
-        let (word, shift) = (bit / 64, (bit % 64) as u32);
+        let word = bit / 64;
+        let shift = (bit % 64) as u32;
         let at = |word: usize| self.words.get(word).copied().unwrap_or_default();
         let number = at(word) >> shift | at(word + 1) << 1 << (u64::BITS - 1 - shift);
         let mask = u64::MAX.checked_shr(u64::BITS - self.bits).unwrap_or(0);

@@ -186,7 +186,8 @@ impl AttackLog {
         column: fn(&Segment) -> &Column<D>,
         of_row: fn(&'a AttackRow) -> D::Item<'a>,
     ) -> Vec<(D::Item<'a>, usize)> {
-        let (mut distinct, mut counts) = (Distinct::with_capacity(USUAL_VALUES), Vec::new());
+        let mut distinct = Distinct::with_capacity(USUAL_VALUES);
+        let mut counts = Vec::new();
         let mut add = |item, count: usize| match counts.get_mut(distinct.place(item)) {
             Some(known) => *known += count,
             None => counts.push(count),

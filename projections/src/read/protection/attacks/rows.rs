@@ -31,7 +31,8 @@ pub(super) enum Lookup {
 impl CodedRows {
     /// Rows with these indexes into a dictionary of `values` values.
     pub(super) fn new(codes: Codes, values: usize, lookup: Lookup) -> Self {
-        let (mut starts, mut before) = (Vec::with_capacity(values + 1), 0);
+        let mut starts = Vec::with_capacity(values + 1);
+        let mut before = 0;
         starts.push(0);
         starts.extend(codes.counts(0..codes.len(), values).into_iter().map(|count| {
             before += count;
@@ -40,7 +41,8 @@ impl CodedRows {
         let mut order = Vec::new();
         if lookup == Lookup::ByValue {
             order = vec![0; codes.len()];
-            let (mut next, mut row) = (starts.clone(), 0);
+            let mut next = starts.clone();
+            let mut row = 0;
             codes.for_each(0..codes.len(), |code| {
                 if let Some(place) = next.get_mut(code)
                     && let Some(slot) = order.get_mut(*place as usize)

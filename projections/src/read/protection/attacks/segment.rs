@@ -289,7 +289,8 @@ mod tests {
         rows[7].observed_at = rows[7].at.after(std::time::Duration::from_secs(3));
         rows[8].scope = Scope::AddressPort(5_071);
         rows[9].country = None;
-        let (one, two) = (Segment::of(rows[..200].iter()), Segment::of(rows[200..].iter()));
+        let one = Segment::of(rows[..200].iter());
+        let two = Segment::of(rows[200..].iter());
         let joined = Segment::join(&[(&one, 5..200), (&two, 0..50)]);
         let read: Vec<AttackRow> = (0..joined.len()).map(|place| joined.row(place).unwrap()).collect();
         assert_eq!(read, rows[5..250]);

@@ -159,7 +159,8 @@ impl<'a> Selected<'a> {
         }
         let mut counts = vec![0; column.rows.values()];
         for block in blocks(self.range.clone()) {
-            let (start, marks) = (block.start, self.marks(block));
+            let start = block.start;
+            let marks = self.marks(block);
             if marks.len() / RARE < count(&marks) {
                 column.rows.count_marked(start, &marks, &mut counts);
                 continue;
@@ -186,7 +187,8 @@ impl<'a> Selected<'a> {
     }
 
     fn marked(&self, block: Range<usize>) -> Vec<usize> {
-        let (start, marks) = (block.start, self.marks(block));
+        let start = block.start;
+        let marks = self.marks(block);
         if count(&marks) <= marks.len() / RARE {
             return ones(start, &marks).collect();
         }

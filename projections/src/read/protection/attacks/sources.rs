@@ -42,7 +42,8 @@ impl AttackLog {
         let values: usize = self.segments.iter().map(|segment| segment.sources.rows.values()).sum();
         let rounds = values.div_ceil(GROUPED).max(1);
         let rank = |group: &SourceGroup| (Reverse(group.attacks), group.source);
-        let (mut top, mut total) = (Vec::new(), 0);
+        let mut top = Vec::new();
+        let mut total = 0;
         for round in 0..rounds {
             let sources = self.sources(filter, |source| rounds == 1 || slot(source, rounds) == round);
             total += sources.len();
@@ -59,7 +60,8 @@ impl AttackLog {
 
     fn sources(&self, filter: &AttackFilter, is_meant: impl Fn(IpAddr) -> bool) -> Vec<SourceGroup> {
         // Most sources return. Those are counted in place, and only new ones are sorted.
-        let (mut groups, mut new) = (Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut new = Vec::new();
         for selected in self.selected(&Selector::new(filter)) {
             let mut place = 0;
             for group in groups_of(&selected).into_iter().filter(|group| is_meant(group.source)) {
@@ -95,19 +97,23 @@ struct SourceGroup {
 impl SourceGroup {
     fn of(row: &AttackRow) -> Self {
         let at = row.at.nanos();
-        let (source, country, kinds) = (row.source, row.country, kind_bit(row.attack));
+        let source = row.source;
+        let country = row.country;
+        let kinds = kind_bit(row.attack);
         Self { source, country, attacks: 1, first: at, last: at, kinds }
     }
 
     fn add(&mut self, later: &Self) {
         self.attacks += later.attacks;
-        (self.last, self.country) = (later.last, later.country);
+        self.last = later.last;
+        self.country = later.country;
         self.kinds |= later.kinds;
     }
 
     fn row(self) -> SourceRow {
         let Self { source, country, attacks, first, last, kinds } = self;
-        let (first, last) = (Timestamp::from_nanos(first), Timestamp::from_nanos(last));
+        let first = Timestamp::from_nanos(first);
+        let last = Timestamp::from_nanos(last);
         let kinds = AttackKind::ALL.into_iter().filter(|kind| kinds & kind_bit(*kind) != 0).collect();
         SourceRow { source, country, attacks, first, last, kinds }
     }
@@ -141,8 +147,10 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
     }
     let held = held.into_iter().enumerate().filter(|(_, Rows(count, ..))| 0 < *count);
     let group = |(code, Rows(count, first, last, kinds))| {
-        let (source, country) = (sources.values.item(code)?, countries.get(last as usize)?);
-        let (first, last) = (times.get(first as usize), times.get(last as usize));
+        let source = sources.values.item(code)?;
+        let country = countries.get(last as usize)?;
+        let first = times.get(first as usize);
+        let last = times.get(last as usize);
         Some(SourceGroup { source, country, attacks: count as usize, first, last, kinds })
     };
     held.filter_map(group).collect()

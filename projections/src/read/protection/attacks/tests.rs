@@ -49,7 +49,8 @@ fn the_oldest_attacks_make_room_and_are_counted() {
 
 #[test]
 fn the_attacks_up_to_an_entry_equal_the_log_of_that_time() {
-    let (mut log, mut earlier) = (AttackLog::default(), Vec::new());
+    let mut log = AttackLog::default();
+    let mut earlier = Vec::new();
     for number in 1..=5_000 {
         log.add(row(number));
         if [1, 256, 300, 4_096, 4_500, 4_999].contains(&number) {

@@ -104,7 +104,8 @@ impl Texts {
             return Vec::new();
         }
         let lines = if self.searched.ends.is_empty() { &self.kept } else { &self.searched };
-        let (mut codes, mut from) = (Vec::new(), 0);
+        let mut codes = Vec::new();
+        let mut from = 0;
         while let Some(found) = lines.bytes.get(from..).and_then(|rest| part.find(rest)) {
             // Texts with a common beginning are neighbours.
             let next = codes.last().map_or(0, |code| usize::from(*code) + 1);

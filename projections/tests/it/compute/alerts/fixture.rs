@@ -46,9 +46,12 @@ impl Fixture {
         cluster.observe("pbx", Condition::Running(Some(cluster.nic("pbx").mac)));
         cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
         let mut view = ClusterView::from_log(&cluster.world.views);
-        (view.is_from_log, view.this, view.leader) = (false, ONE, Some(ONE));
+        view.is_from_log = false;
+        view.this = ONE;
+        view.leader = Some(ONE);
         for host in &mut view.hosts {
-            (host.status, host.unknown_since) = (Some(healthy(cluster.world.now)), None);
+            host.status = Some(healthy(cluster.world.now));
+            host.unknown_since = None;
         }
         let pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
         let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
@@ -62,7 +65,8 @@ impl Fixture {
     /// From now on another host looks, and it has seen nothing yet.
     pub(super) fn turn_to(&mut self, host: HostId) {
         self.view.this = host;
-        (self.facts, self.own) = (OwnFacts::default(), Tracker::new(Some(host), SET_UP_PATIENCE));
+        self.facts = OwnFacts::default();
+        self.own = Tracker::new(Some(host), SET_UP_PATIENCE);
     }
 
     pub(super) fn shown(&self) -> Hosting<'_> {
@@ -86,9 +90,10 @@ impl Fixture {
     /// The leader, if there is one, and the host that looks record what they find.
     pub(super) fn look(&mut self) {
         let Some(leader) = self.view.leader else { return };
-        let (views, now) = (&self.cluster.world.views, self.cluster.world.now);
-        let (mut common, own) =
-            (findings(views, &self.view, now), own_findings(self.shown(), &self.view, &self.facts));
+        let views = &self.cluster.world.views;
+        let now = self.cluster.world.now;
+        let mut common = findings(views, &self.view, now);
+        let own = own_findings(self.shown(), &self.view, &self.facts);
         common.found.retain(|alert| self.sees(alert));
         let changes = [
             (leader, self.leaders.changes(&common, &views.mail.alerts, now)),

@@ -172,7 +172,8 @@ fn force_a_host_out(fixture: &mut Fixture) {
 }
 
 fn take_over_by_force(fixture: &mut Fixture) {
-    let (server, reason) = (fixture.cluster.server("far").id, "test".to_owned());
+    let server = fixture.cluster.server("far").id;
+    let reason = "test".to_owned();
     fixture.cluster.complete(ComputeCommand::Takeover { server, to: TWO, point: None, is_forced: true, reason });
 }
 

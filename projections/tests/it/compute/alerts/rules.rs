@@ -38,7 +38,8 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
     }
     let mut sides_after = |seconds| {
         fixture.look_after(seconds);
-        let (mut facts, shown) = (PhoneFacts::default(), fixture.shown());
+        let mut facts = PhoneFacts::default();
+        let shown = fixture.shown();
         facts.outcomes.offices = Outcome::Fails(OfficesGone { offices: 1, phones: 3 });
         facts.excuse_blocked_offices(
             &AlertTarget::server(fixture.cluster.server("pbx")),

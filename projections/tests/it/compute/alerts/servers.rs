@@ -168,7 +168,9 @@ fn fail_to_tidy(fixture: &mut Fixture) {
 
 fn miss_the_site(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::as_source());
-    let (site, told, taken_over) = (SITE.to_owned(), Vec::new(), Err(problem()));
+    let site = SITE.to_owned();
+    let told = Vec::new();
+    let taken_over = Err(problem());
     fixture.cluster.learn(RemoteReport::SiteAnswered { site, reported: told, taken_over }).unwrap();
 }
 
@@ -185,7 +187,8 @@ fn fail_back(fixture: &mut Fixture) {
 fn receive(fixture: &mut Fixture, point: u8) {
     let copy = FoundRecoveryPoint { taken_at: fixture.cluster.world.now, ..fixture.cluster.copy_of_source(point) };
     fixture.cluster.offer(&copy).unwrap();
-    let (site, copy) = (SITE.to_owned(), Box::new(copy));
+    let site = SITE.to_owned();
+    let copy = Box::new(copy);
     fixture.cluster.learn(RemoteReport::Received { site, copy, answers_sip: true, keep: 1 }).unwrap();
 }
 

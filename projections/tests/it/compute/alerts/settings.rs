@@ -55,7 +55,8 @@ fn fail_to_send_a_mail(fixture: &mut Fixture) {
     fixture.cluster.lose(THREE);
     fixture.look();
     let message = fixture.cluster.world.views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().number;
-    let (attempt, reason) = (Attempt { message, number: 1, host: ONE }, Text::new(b"550 no such user"));
+    let attempt = Attempt { message, number: 1, host: ONE };
+    let reason = Text::new(b"550 no such user");
     fixture.submit(ONE, MessageClaimed { attempt });
     fixture.submit(ONE, MessageFailed { attempt, scope: FailureScope::Final, reason });
 }
@@ -66,7 +67,8 @@ fn retry(fixture: &mut Fixture) {
 
 /// Applies a licence for the next 40 days.
 fn apply_license(fixture: &mut Fixture) {
-    let (authority, now) = (Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap(), fixture.cluster.world.now);
+    let authority = Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap();
+    let now = fixture.cluster.world.now;
     let terms = LicenseTerms {
         key: "D14D7D0E".to_owned(),
         authority: authority.public_key().as_ref().try_into().unwrap(),

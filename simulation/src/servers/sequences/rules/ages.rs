@@ -31,7 +31,8 @@ impl World {
 
     /// Whether a copy is an earlier state of a server's present data.
     fn is_current(&self, id: ServerId, copy: Write) -> bool {
-        let (writes, newest) = (&self.judge.writes, self.judge.newest.get(&(Side::Source, id)));
+        let writes = &self.judge.writes;
+        let newest = self.judge.newest.get(&(Side::Source, id));
         // No order has replaced the data that an old disk lacks, so a failover may well use it.
         let is_ahead_of_disk = self.judge.ahead_of_disk.get(&id).is_some_and(|last| writes.has(*last, copy));
         (is_ahead_of_disk || newest.is_none_or(|newest| writes.has(*newest, copy)))
@@ -66,7 +67,8 @@ impl World {
     }
 
     pub(super) fn check_age_at_end(&mut self, task: &Task, id: ServerId) {
-        let (server, name) = ((Side::Source, id), self.name((Side::Source, id)));
+        let server = (Side::Source, id);
+        let name = self.name((Side::Source, id));
         if task.run().is_some()
             && let Some(since) = self.judge.taken.get(&id).copied()
         {
@@ -121,8 +123,8 @@ impl World {
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
         let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |entry| (plan, entry))).filter_map(
             |(plan, (id, (_, tried)))| {
-                let (server, name) =
-                    (state.server(*id).filter(|server| state.copies(plan, server))?, &plan.schedule.name);
+                let server = state.server(*id).filter(|server| state.copies(plan, server))?;
+                let name = &plan.schedule.name;
                 let newest = state
                     .replicas(server)
                     .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;

@@ -17,7 +17,8 @@ impl World {
         let state = self.source.state();
         let off = state.servers().filter(|server| server.is_on && !self.serves(server));
         for server_record in Vec::from_iter(off.cloned()) {
-            let (name, host) = (&server_record.profile.name, server_record.place.host);
+            let name = &server_record.profile.name;
+            let host = server_record.place.host;
             let exemptions = [
                 (!self.source.has_leader(), Exemption::NoLeader),
                 (self.source.state().taken_over_by(server_record.id).is_some(), Exemption::AtSite),
@@ -76,7 +77,9 @@ impl World {
 
     /// The alerts that every host finds, and those that a server's own host finds.
     pub(super) fn alerts_about(&self, server: &Server) -> Vec<Alert> {
-        let (views, host, now) = (&self.source.views, server.place.host, self.source.clock());
+        let views = &self.source.views;
+        let host = server.place.host;
+        let now = self.source.clock();
         let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
         let is_broken =
             self.source.is(host, |machine| machine.faults.contains(&HostFault::Pool(server.place.pool.clone())));

@@ -163,9 +163,11 @@ impl World {
     }
 
     pub(super) fn check_announcements(&mut self) {
-        let (mut told, mut exempted) = (self.in_use(|_| true), Vec::new());
+        let mut told = self.in_use(|_| true);
+        let mut exempted = Vec::new();
         // An image may wait for its host or for Ceph. `check_images` finds one that waits in vain.
-        let (state, ceph) = (self.source.state(), &self.source.site.ceph);
+        let state = self.source.state();
+        let ceph = &self.source.site.ceph;
         for (id, write) in ceph.store.holdings() {
             if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
                 exempted.push((write, Exemption::HostAway));

@@ -41,7 +41,8 @@ impl World {
 
     /// Whether a pool would need only a server's changes, by its disk and by the log.
     fn has_base(&self, task: &Task, id: ServerId, place: &PoolRef) -> bool {
-        let (state, ends) = (self.source.state(), [&task.at, place].map(|pool| (pool.host, pool.pool.as_str())));
+        let state = self.source.state();
+        let ends = [&task.at, place].map(|pool| (pool.host, pool.pool.as_str()));
         let mut listed = state.points_of(id).iter().filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
             && self.source.site.have_common_snapshot(id, ends)
@@ -50,7 +51,8 @@ impl World {
 
     pub(super) fn check_extent_at_start(&mut self, task: &Task, id: ServerId) -> Option<()> {
         let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
-        let (state, key) = (self.source.state(), (name.clone(), id));
+        let state = self.source.state();
+        let key = (name.clone(), id);
         let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
         state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
@@ -59,7 +61,8 @@ impl World {
             *self.judge.targets.away_since.get(&former.host).filter(|_| state.is_away(former.host))?;
         (self.has_base(task, id, &former) && !self.has_base(task, id, to)).then_some(())?;
         if self.now < since + MOMENT {
-            let (name, seconds) = (self.name((Side::Source, id)), (self.now - since).as_secs());
+            let name = self.name((Side::Source, id));
+            let seconds = (self.now - since).as_secs();
             let detail =
                 format!("{name} is sent whole, since h{} has been away for {seconds} s", former.host);
             self.find(Check::NeedlessFullCopy, detail);
@@ -87,7 +90,8 @@ impl World {
         let Some(task) = self.source.state().task(task).filter(|other_task| other_task.end.is_none()) else {
             return self.judge.targets.replaced.remove(&task).map(drop);
         };
-        let (id, former) = (task.server()?, self.judge.targets.replaced.get(&task.id)?);
+        let id = task.server()?;
+        let former = self.judge.targets.replaced.get(&task.id)?;
         let own = self.source.machines.get(&former.host).filter(|machine| machine.faults.is_empty())?;
         own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
         (!self.is_asked_for(id, former.host, task.work.target()?.host)).then_some(())?;

@@ -118,7 +118,8 @@ impl World {
 
     /// The site's server has the account of the source's, unless a person starts a deleted one.
     pub(super) fn note_twin_at_site(&mut self, id: ServerId) {
-        let (new, of) = ((Side::Site, id), (Side::Source, other_id(id)));
+        let new = (Side::Site, id);
+        let of = (Side::Source, other_id(id));
         self.note_clone(new, of, self.is_deleted(of) || !self.is_paired());
         self.judge.ancestors.insert(new, self.ancestor(of));
     }
@@ -151,7 +152,8 @@ impl World {
     }
 
     pub(super) fn watch_wire(&mut self) {
-        let (online_servers, mut clashes) = (Vec::from_iter(self.online_servers(false)), Vec::new());
+        let online_servers = Vec::from_iter(self.online_servers(false));
+        let mut clashes = Vec::new();
         let account = |((side, _, id), definition, _): &OnlineServer<'_>| {
             self.judge.accounts.get(&(*side, *id)).filter(|_| registers(definition))
         };
@@ -230,7 +232,8 @@ impl World {
         };
         let is_known =
             |id: ServerId| self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some();
-        let (got, had) = (own_addresses(&here.profile), own_addresses(&there.profile));
+        let got = own_addresses(&here.profile);
+        let had = own_addresses(&there.profile);
         let others = || self.site.state().servers().filter(|server| present.contains(&server.id));
         let was_free = had.iter().all(|address| {
             others().all(|server| {

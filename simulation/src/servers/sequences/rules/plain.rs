@@ -56,7 +56,9 @@ impl World {
     }
 
     fn follow_paths(&mut self) {
-        let (cluster, now, paths) = (&self.source, self.now, &mut self.judge.plain);
+        let cluster = &self.source;
+        let now = self.now;
+        let paths = &mut self.judge.plain;
         let phones = &cluster.site.phones;
         for (host, machine) in &cluster.machines {
             let is_filtered = phones.has(*host, PathFault::Filtered);
@@ -187,7 +189,8 @@ impl World {
 
     /// A server that serves its phones stays, even if no agent and no answer to its standby says so.
     pub(super) fn check_failover_from_frozen_agent(&mut self, task: &Task, id: ServerId) {
-        let (site, from) = (&self.source.site, task.at.host);
+        let site = &self.source.site;
+        let from = task.at.host;
         let serves = site.phones.frozen.get(&from) == Some(&Freeze::Agent)
             && site.phones.reaches_router(from, self.now)
             && site
@@ -207,7 +210,8 @@ impl World {
         let Some(to) = task.work.target().filter(|_| self.judge.plain.is_judged && task.is_failover()) else {
             return;
         };
-        let (from, name) = (task.at.host, self.name((Side::Source, id)));
+        let from = task.at.host;
+        let name = self.name((Side::Source, id));
         if self.judge.plain.unfiltered_at.get(&to.host).is_some_and(|at| *at + AFTERMATH < self.now) {
             let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
             let exemptions = [(!self.source.members().iter().any(is_open), Exemption::HostAway)];
@@ -234,7 +238,8 @@ impl World {
     /// A host on which Palisade does not start runs the servers that no other host could have.
     pub(super) fn check_boots(&mut self) {
         let is_due = |server: &&Server| {
-            let (host, state) = (server.place.host, self.source.state_at(server.place.host));
+            let host = server.place.host;
+            let state = self.source.state_at(server.place.host);
             let has_waited =
                 self.source.is(host, |machine| machine.is_crashed && machine.booted_at + HOST_WAIT < self.now);
             let is_sent = state.sites().any(|site| state.sent_to(&site.site.name).contains(&server.id));

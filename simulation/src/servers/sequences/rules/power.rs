@@ -264,10 +264,11 @@ impl World {
     }
 
     fn judge_start(&mut self, (side, host, id): Guest) -> Option<Exemption> {
-        let (own, server) = (self.cluster(side).machines.get(&host)?, (side, id));
+        let own = self.cluster(side).machines.get(&host)?;
+        let server = (side, id);
         // The engine service starts only the servers that no other host has, so that excuses no twin.
-        let (is_by_service, has_waited) =
-            (own.is_crashed, own.is_confirmed || own.booted_at + ALONE_AFTER <= self.now);
+        let is_by_service = own.is_crashed;
+        let has_waited = own.is_confirmed || own.booted_at + ALONE_AFTER <= self.now;
         let has_waited = has_waited || is_by_service;
         let is_told = self.cluster(side).site.outside.removed.contains(&host)
             && own.connected_since + IN_FLIGHT <= self.now;
@@ -298,7 +299,8 @@ impl World {
     pub(super) fn check_power(&mut self) {
         let has_agreed = self.has_agreed_with_site();
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
-            let (cluster, server) = (self.cluster(side), (side, id));
+            let cluster = self.cluster(side);
+            let server = (side, id);
             let is_reached = cluster.follows(host) || cluster.site.outside.removed.contains(&host);
             let is_elsewhere = match side {
                 Side::Source => self.judge.taken.contains_key(&id),
@@ -328,7 +330,8 @@ impl World {
     }
 
     fn check_running(&mut self, side: Side, server_record: &Server) {
-        let (server, cluster) = ((side, server_record.id), self.cluster(side));
+        let server = (side, server_record.id);
+        let cluster = self.cluster(side);
         if self.is_suspended(server) || (side == Side::Site && self.judge.barred.contains(&server_record.id)) {
             return;
         }

@@ -101,7 +101,8 @@ impl World {
 
     /// A name passes by itself only to a server at which it leads, and never to another customer.
     pub(super) fn watch_names(&mut self) {
-        let (state, mut findings) = (self.source.state(), Vec::new());
+        let state = self.source.state();
+        let mut findings = Vec::new();
         for (name, known) in &mut self.judge.grants.names {
             let now = state.certificate(name).and_then(|certificate| certificate.server);
             let before =
@@ -116,7 +117,9 @@ impl World {
                 }
                 continue;
             };
-            let (addresses, server, owner) = (addresses_of(server_record), &server_record.profile.name, &server_record.profile.customer);
+            let addresses = addresses_of(server_record);
+            let server = &server_record.profile.name;
+            let owner = &server_record.profile.customer;
             match before.filter(|(id, _)| *id == server_record.id) {
                 Some((_, former))
                     if former != *owner && ![&former, owner].iter().any(|candidate| *candidate == SYSTEM) =>
@@ -167,7 +170,8 @@ impl World {
 
     /// A drain names each server that phones reach only through its host.
     pub(super) fn check_drains(&mut self) {
-        let (state, announced) = (self.source.state(), self.source.announced());
+        let state = self.source.state();
+        let announced = self.source.announced();
         let untold =
             self.source.members().into_iter().filter(|host| state.is_draining(*host)).find_map(|host| {
                 let is_there = |at: IpAddr| {

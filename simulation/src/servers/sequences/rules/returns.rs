@@ -41,7 +41,8 @@ impl World {
         if of == id && *outcome != TaskOutcome::Completed {
             self.note_deletion(server);
         } else if of == id {
-            let (held, had) = (self.volume(server, task.at.host), self.judge.at_deletion.remove(&id));
+            let held = self.volume(server, task.at.host);
+            let had = self.judge.at_deletion.remove(&id);
             if held.zip(had).is_some_and(|(held, had)| had != 0 && !self.judge.writes.has(held, had)) {
                 self.find(
                     Check::WriteLost,
@@ -72,7 +73,8 @@ impl World {
     pub(super) fn check_forwards(&mut self) {
         let hosts = &self.source.views.hosts;
         let astray = self.source.state().forwards().find_map(|(server, forwards)| {
-            let (host, address) = (forwards.host?, forwards.outside.address);
+            let host = forwards.host?;
+            let address = forwards.outside.address;
             let owner = self
                 .source
                 .members()

@@ -78,7 +78,8 @@ impl World {
     }
 
     pub(super) fn check_images(&mut self) {
-        let (state, ceph) = (self.source.state(), &self.source.site.ceph);
+        let state = self.source.state();
+        let ceph = &self.source.site.ceph;
         let exemptions = [
             (!self.source.has_leader(), Exemption::NoLeader),
             (!ceph.stalled.is_empty(), Exemption::CephStalled),
@@ -141,7 +142,8 @@ impl World {
     }
 
     fn unnamed_in_image(&self, id: ServerId) -> Option<&'static str> {
-        let (state, store) = (self.source.state(), &self.source.site.ceph.store);
+        let state = self.source.state();
+        let store = &self.source.site.ceph.store;
         let points = || state.points_of(id).iter().filter(|point| point.place.pool == SHARED);
         let is_used = state.server(id).is_some_and(|server| server.place.pool == SHARED);
         let found = [
@@ -157,7 +159,8 @@ impl World {
 
     /// What a host of the shared pool should have removed, or should have attached.
     fn stray_on_hosts(&self) -> Option<String> {
-        let (state, engines) = (self.source.state(), self.source.site.engines.iter());
+        let state = self.source.state();
+        let engines = self.source.site.engines.iter();
         let shared = |host: &HostId| PoolRef { host: *host, pool: SHARED.to_owned() };
         let mut sharing =
             engines.filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));

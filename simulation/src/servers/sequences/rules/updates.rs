@@ -25,8 +25,10 @@ impl World {
     fn note_command(&mut self, id: TaskId, host: HostId) -> Option<()> {
         self.judge.updates.insert(id, None);
         let state = self.source.state();
-        let (task, engine) = (state.task(id)?, self.source.site.engines.get(&host)?);
-        let (server, program) = (task.server()?, state.update_of(task)?.program.clone());
+        let task = state.task(id)?;
+        let engine = self.source.site.engines.get(&host)?;
+        let server = task.server()?;
+        let program = state.update_of(task)?.program.clone();
         let TaskKind::Update { batch, .. } = task.work else { return None };
         let begun = state
             .batch(batch)?
@@ -63,7 +65,8 @@ impl World {
     }
 
     fn judge_update(&mut self, id: TaskId) -> Option<()> {
-        let (state, write) = (self.source.state(), (*self.judge.updates.get(&id)?)?);
+        let state = self.source.state();
+        let write = (*self.judge.updates.get(&id)?)?;
         let task = state.task(id).filter(|task| !task.has_done_no_harm())?;
         let (TaskKind::Update { batch, .. }, Some(server)) = (&task.work, task.server().and_then(|id| state.server(id)))
         else {

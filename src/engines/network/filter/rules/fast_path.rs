@@ -110,7 +110,8 @@ fn open_targets(family: Family, own: IpNet, access: &Access<'_>) -> Vec<String> 
     if family.closed("daddr", access).is_none() {
         return vec![String::new()];
     }
-    let ((_, offset), (header, private)) = (family.offsets(), family.words());
+    let (_, offset) = family.offsets();
+    let (header, private) = family.words();
     let outside = |covers: BTreeSet<IpNet>| {
         Vec::from_iter(covers.into_iter().map(|cover| compare(offset, "!=", cover))).join(" ")
     };

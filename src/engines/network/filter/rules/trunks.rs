@@ -39,7 +39,8 @@ const TCP_HEADERS: [usize; 2] = [5, 8];
 pub(super) fn declarations() -> String {
     let mut rules = first_bytes("meta l4proto udp", 64, &METHODS);
     for words in TCP_HEADERS {
-        let (segment, start) = (format!("tcp doff {words}"), 32 * words);
+        let segment = format!("tcp doff {words}");
+        let start = 32 * words;
         rules.extend(first_bytes(&segment, start, METHODS.get(..METHODS_OVER_TCP).unwrap_or_default()));
         // A record of a handshake that holds a client's hello.
         let hello = format!("@th,{start},16 0x1603 @th,{},8 1", start + 40);

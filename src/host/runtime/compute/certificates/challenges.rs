@@ -68,7 +68,8 @@ impl<'a> Challenges<'a> {
         challenges: &[Challenge],
         hook: Option<&str>,
     ) -> anyhow::Result<Vec<String>> {
-        let (mut in_dns, mut answers) = (Vec::new(), Vec::new());
+        let mut in_dns = Vec::new();
+        let mut answers = Vec::new();
         for Challenge { name, http, dns } in challenges {
             if let Some((hook, value)) = hook.map(str::to_owned).zip(dns.clone()) {
                 match self.set_record(CertificateSession::Dns { hook, name: name.clone(), value }).await {

@@ -40,14 +40,14 @@ impl BackgroundTask for GuestCertificateTask {
     const NAME: &'static str = "vps_certificates";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (due, next) =
-            (self.due(), if self.next_polls.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) });
-        let (results, mut outcome) =
-            (join_all(due.iter().map(|other_due| self.install(other_due))).await, BackgroundTaskOutcome::ok(next));
+        let due = self.due();
+        let next = if self.next_polls.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) };
+        let results = join_all(due.iter().map(|other_due| self.install(other_due))).await;
+        let mut outcome = BackgroundTaskOutcome::ok(next);
         for (Due { subject, run, issued }, result) in due.into_iter().zip(results) {
             let (at, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
-            let (is_in_use, problem) =
-                (matches!(result, Ok(true)), result.err().map(|error| one_line(&format!("{error:#}"))));
+            let is_in_use = matches!(result, Ok(true));
+            let problem = result.err().map(|error| one_line(&format!("{error:#}")));
             let mut pause = if is_in_use {
                 CHECK_INTERVAL
             } else {
@@ -61,7 +61,8 @@ impl BackgroundTask for GuestCertificateTask {
                     .submit_and_await(ComputeCommand::Certificate(CertificateCommand::Installed(seen)))
                     .await
                 {
-                    (outcome, pause) = (BackgroundTaskOutcome::failed(next, problem.detail), PAUSES.0);
+                    outcome = BackgroundTaskOutcome::failed(next, problem.detail);
+                    pause = PAUSES.0;
                 }
             }
             *at = self.engines.host.clocks.now().monotonic + pause;
@@ -77,8 +78,11 @@ impl GuestCertificateTask {
 
     /// Those that have waited longest.
     fn due(&mut self) -> Vec<Due> {
-        let (host, before, mut due) = (&self.engines.host, std::mem::take(&mut self.next_polls), Vec::new());
-        let (views, now) = (host.views(), host.clocks.now().monotonic);
+        let host = &self.engines.host;
+        let before = std::mem::take(&mut self.next_polls);
+        let mut due = Vec::new();
+        let views = host.views();
+        let now = host.clocks.now().monotonic;
         let running = views.compute.certificates().filter(|certificate| certificate.is_running());
         for (server, issued) in running.filter_map(|certificate| certificate.server.zip(certificate.record.issued.as_ref())) {
             if server.place.host == host.identity.host {
@@ -100,8 +104,8 @@ impl GuestCertificateTask {
 
     /// Returns whether the server was seen to show the certificate.
     async fn install(&self, Due { subject, issued, .. }: &Due) -> anyhow::Result<bool> {
-        let (pem, request) =
-            (self.engines.open_certificate(issued).await?, script(subject.id, include_str!("install.sh")));
+        let pem = self.engines.open_certificate(issued).await?;
+        let request = script(subject.id, include_str!("install.sh"));
         match self.engines.run_session(self.engines.local_host_id(), request, pem).await? {
             (0, _) => Ok(true),
             (UNCHECKED, _) => Ok(false),

@@ -56,7 +56,8 @@ impl BackgroundTask for CertificateOrderTask {
 
 impl CertificateOrderTask {
     fn due(&self) -> Option<Due> {
-        let (now, compute) = (self.0.host.clocks.now().wall, &self.0.host.views().compute);
+        let now = self.0.host.clocks.now().wall;
+        let compute = &self.0.host.views().compute;
         let own = compute.certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
             own.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
@@ -72,10 +73,11 @@ impl CertificateOrderTask {
     }
 
     async fn attempt(&self, due: Due) -> CertificateCommand {
-        let (authority, mut challenges) =
-            (self.0.authority(&due.account.settings), Challenges::new(&self.0, &due.targets));
+        let authority = self.0.authority(&due.account.settings);
+        let mut challenges = Challenges::new(&self.0, &due.targets);
         let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut challenges)).await;
-        let (at, hook_problem) = (self.0.host.clocks.now().wall, challenges.end());
+        let at = self.0.host.clocks.now().wall;
+        let hook_problem = challenges.end();
         match result.context("the order takes too long").flatten() {
             Ok(issued) => CertificateCommand::Issued(issued),
             Err(error) => {
@@ -86,8 +88,8 @@ impl CertificateOrderTask {
                 } else {
                     ""
                 };
-                let (problem, not_before) =
-                    (one_line(&format!("{first}{error:#}")), authority.not_before(at));
+                let problem = one_line(&format!("{first}{error:#}"));
+                let not_before = authority.not_before(at);
                 CertificateCommand::Failed(CertificateFailed {
                     server: due.server,
                     names: due.names,
@@ -106,7 +108,8 @@ impl CertificateOrderTask {
         authority: &Authority,
         challenges: &mut Challenges<'_>,
     ) -> anyhow::Result<CertificateIssued> {
-        let (engines, Due { account: AcmeSet { settings, key }, server, names, targets, .. }) = (&self.0, due);
+        let engines = &self.0;
+        let Due { account: AcmeSet { settings, key }, server, names, targets, .. } = due;
         if let Some(name) = &due.foreign_name {
             bail!(foreign_name_text(name));
         }

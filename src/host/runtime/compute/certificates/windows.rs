@@ -33,7 +33,8 @@ impl BackgroundTask for RenewalWindowTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
         let Some((settings, issued)) = self.due(now) else { return BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL)) };
-        let (authority, next) = (self.engines.authority(&settings), Next::After(Self::PAUSE));
+        let authority = self.engines.authority(&settings);
+        let next = Next::After(Self::PAUSE);
         let window =
             async { authority.renewal_window(&self.engines.open_certificate(&issued).await?).await }.await;
         let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
@@ -59,7 +60,8 @@ impl RenewalWindowTask {
     }
 
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
-        let (views, before) = (self.engines.host.views(), std::mem::take(&mut self.next_polls));
+        let views = self.engines.host.views();
+        let before = std::mem::take(&mut self.next_polls);
         let settings = &views.compute.acme()?.settings;
         let all = views.compute.certificates().filter_map(|certificate| certificate.record.issued.as_ref());
         let all = Vec::from_iter(all.filter(|certificate_issued| certificate_issued.directory == settings.directory && now < certificate_issued.renew_at));

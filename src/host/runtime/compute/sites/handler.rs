@@ -148,7 +148,8 @@ impl SiteHandler {
         let SiteRequest::Pair(secret) = wire::read(stream, MAX_UNPAIRED_BYTES).await?? else {
             return Err(Problem::new(ProblemCode::Invalid, "it is not paired with this cluster"));
         };
-        let (secret_hash, pin) = (Sha256::digest(secret).into(), visitor.pin);
+        let secret_hash = Sha256::digest(secret).into();
+        let pin = visitor.pin;
         self.engines
             .report_remote(RemoteReport::Paired { site: site.name.clone(), secret_hash, pin })
             .await?;
@@ -222,7 +223,8 @@ impl SiteHandler {
             stopped.any(|server| compute.source_server(server.id).is_some_and(|server| server.returning.is_some()))
         };
         for _ in (0..=done.len()).take_while(|_| has_work()) {
-            let (open, done) = (open.clone(), done.clone());
+            let open = open.clone();
+            let done = done.clone();
             self.engines
                 .report_remote(RemoteReport::Failbacks { site: site.name.clone(), open, done })
                 .await?;
@@ -278,7 +280,8 @@ impl SiteHandler {
         if is_early {
             return Ok(false);
         }
-        let (files, exempt) = (Arc::clone(&self.files), host.hosts_addresses());
+        let files = Arc::clone(&self.files);
+        let exempt = host.hosts_addresses();
         let storing = tokio::task::spawn_blocking(move || {
             let exempt = Vec::from_iter(exempt.into_iter().map(IpNet::from));
             let (named, left_out) = match feeds::read(blocked.as_bytes(), &exempt) {
@@ -345,7 +348,9 @@ impl SiteHandler {
     }
 
     async fn keep_point(&self, site: &Site, offer: &Offer, arrival: Arrival) -> Result<(), Problem> {
-        let (server, point, pool) = (offer.copy.server, offer.copy.point, offer.admission.request.to_pool.clone());
+        let server = offer.copy.server;
+        let point = offer.copy.point;
+        let pool = offer.admission.request.to_pool.clone();
         let is_kept = self.engines.host.views().compute.points_from_site(server).any(|recovery_point| recovery_point.id == point);
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and it must count all the same.
@@ -361,7 +366,9 @@ impl SiteHandler {
             self.engines.report_remote(RemoteReport::BuiltOn(site.name.clone(), server, arrival.base)).await?;
         }
         let copy = Box::new(FoundRecoveryPoint { bytes: Some(bytes), ..offer.copy.clone() });
-        let (site, answers_sip, keep) = (site.name.clone(), offer.answers_sip, offer.keep);
+        let site = site.name.clone();
+        let answers_sip = offer.answers_sip;
+        let keep = offer.keep;
         self.engines.report_remote(RemoteReport::Received { site, copy, answers_sip, keep }).await
     }
 
@@ -374,7 +381,9 @@ impl SiteHandler {
     ) -> Result<TransferRequest, Problem> {
         self.require_own_host(site)?;
         let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), server, point, is_last };
-        let (began, mut reported, mut asked) = (Instant::now(), Instant::now(), None);
+        let began = Instant::now();
+        let mut reported = Instant::now();
+        let mut asked = None;
         while began.elapsed() < SNAPSHOT_TIMEOUT {
             let revision = Some(self.engines.host.views().compute.revision());
             if std::mem::replace(&mut asked, revision) != revision {

@@ -57,7 +57,8 @@ impl FromStr for Invitation {
             let (digits, address) = text.strip_prefix(VERSION)?.strip_prefix('.')?.split_once('@')?;
             let part = |at: usize| PairingId::parse(digits.get(at * 32..(at + 1) * 32)?).map(PairingId::get);
             let long = |at: usize| [part(at)?, part(at + 1)?].concat().try_into().ok();
-            let (id, address) = (PairingId::new(part(0)?), address.to_owned());
+            let id = PairingId::new(part(0)?);
+            let address = address.to_owned();
             let invitation = Self { id, pin: long(1)?, secret: long(3)?, address };
             let is_whole = digits.get(160..)? == invitation.check_digits()
                 && split_address(&invitation.address).is_some();
@@ -109,7 +110,8 @@ impl EngineHost {
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
         let id = id.map_or_else(|| system::random().map(PairingId::new), Ok).map_err(failed)?;
-        let ((own, key), secret) = (self.new_pairing_key().await?, system::random().map_err(failed)?);
+        let (own, key) = self.new_pairing_key().await?;
+        let secret = system::random().map_err(failed)?;
         let pin = own.pin().ok_or_else(|| failed("its certificate cannot be read"))?;
         let text = Invitation { id, pin, secret, address }.to_string();
         Ok(DraftInvitation { text, id, key, secret_hash: Sha256::digest(secret).into() })

@@ -144,8 +144,8 @@ impl EngineHost {
         let target = self.target(site).await?;
         let wanted = SiteRequest::Return { server: request.epoch_token.server, point: request.point, is_last };
         let (stream, ()) = target.open(&wanted).await?;
-        let (began, admission) =
-            (Instant::now(), Admission { request, limit: None, priority: Priority::Usual });
+        let began = Instant::now();
+        let admission = Admission { request, limit: None, priority: Priority::Usual };
         let arrival = streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
         let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);

@@ -56,9 +56,11 @@ impl Wait {
         summary: &Summary,
         waited: Duration,
     ) -> Option<Result<(), String>> {
-        let (before, now) = (self.before, serving(reply == HealthCheckResult::Answered, summary));
+        let before = self.before;
+        let now = serving(reply == HealthCheckResult::Answered, summary);
         self.silent_at = self.silent_at.or((reply == HealthCheckResult::Silent).then_some(asked_at));
-        let (trunks, peers_limit) = (registered(summary, self.silent_at), self.check_limit + PEERS_LIMIT);
+        let trunks = registered(summary, self.silent_at);
+        let peers_limit = self.check_limit + PEERS_LIMIT;
         let (missing, limit) = if before.answers && !now.answers {
             ("it fails its check".to_owned(), self.check_limit)
         } else if trunks < before.trunks {
@@ -84,7 +86,9 @@ mod tests {
     }
 
     fn office(tried_at: Timestamp, phones: u32) -> Summary {
-        let (state, since, tried_at) = (TrunkState::Registered, Timestamp::ZERO, Some(tried_at));
+        let state = TrunkState::Registered;
+        let since = Timestamp::ZERO;
+        let tried_at = Some(tried_at);
         let name = log_format::event::Text::new(b"carrier");
         let trunk = Trunk { registrar: name.clone(), account: name, state, since, tried_at };
         Summary { trunks: vec![trunk], known_phones: phones, ..Summary::default() }
@@ -105,8 +109,8 @@ mod tests {
 
     #[test]
     fn a_server_must_serve_steadily_as_before() {
-        let (old, lacks) =
-            (Timestamp::ZERO, |second, what| (second, Some(format!("{second} s after the command, {what}"))));
+        let old = Timestamp::ZERO;
+        let lacks = |second, what| (second, Some(format!("{second} s after the command, {what}")));
         assert_eq!(verdict(|_| (true, office(old, 9))), (10, None));
         assert_eq!(
             verdict(|second| (5 < second, office(if second < 20 { old } else { at(20) }, 10))),

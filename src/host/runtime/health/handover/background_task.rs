@@ -43,7 +43,8 @@ impl BackgroundTask for HandoverTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.stores.host);
-        let (now, revision) = (host.clocks.now().monotonic, host.views().compute.revision());
+        let now = host.clocks.now().monotonic;
+        let revision = host.views().compute.revision();
         if revision != self.last_poll.0 || self.last_poll.1 <= now {
             let pause = self.poll(now).await;
             self.tidy(now).await;
@@ -60,7 +61,9 @@ impl HandoverTask {
         sensors: &Arc<SensorState>,
         metrics: &Arc<MetricsReports>,
     ) -> Self {
-        let (host, sensors, metrics) = (Arc::clone(&shared.host), Arc::clone(sensors), Arc::clone(metrics));
+        let host = Arc::clone(&shared.host);
+        let sensors = Arc::clone(sensors);
+        let metrics = Arc::clone(metrics);
         let next_tidying = host.clocks.now().monotonic + TIDY_INTERVAL;
         let stores = Arc::new(Stores { host, sensors, metrics, copies: Default::default() });
         shared.use_stores(Arc::clone(&stores));
@@ -79,10 +82,13 @@ impl HandoverTask {
 
     /// Returns the time until the next look.
     async fn poll(&mut self, now: Duration) -> Duration {
-        let (host, this) = (Arc::clone(&self.stores.host), self.stores.host.identity.host);
+        let host = Arc::clone(&self.stores.host);
+        let this = self.stores.host.identity.host;
         let (arrived, mut phones, mut files, is_moving) = {
-            let (views, mut phone_states) = (host.views(), self.shared.phone_states());
-            let (compute, mut copies) = (&views.compute, lock(&self.stores.copies));
+            let views = host.views();
+            let mut phone_states = self.shared.phone_states();
+            let compute = &views.compute;
+            let mut copies = lock(&self.stores.copies);
             let active = views.hosts.rows().filter(|row| row.state == HostState::Active).map(|row| row.host);
             let others =
                 active.filter(|host| *host != this && compute.host(*host).is_some() && !compute.is_away(*host));
@@ -133,7 +139,9 @@ impl HandoverTask {
         let (phone_states, response) = self.shared.handover(other, phones, files).await;
         self.shared.phone_states().keep(other, phone_states, now);
         self.with_stores(move |stores| {
-            let (this, mut outcomes, mut has_more) = (stores.host.identity.host, Vec::new(), false);
+            let this = stores.host.identity.host;
+            let mut outcomes = Vec::new();
+            let mut has_more = false;
             let Some(response) = response else {
                 file_selections.into_iter().for_each(|file_selection| _ = lock(&stores.copies).note(this, file_selection, None, now));
                 return (false, outcomes);
@@ -154,7 +162,8 @@ impl HandoverTask {
     }
 
     async fn tidy(&mut self, now: Duration) {
-        let (host, cluster) = (&self.stores.host, self.stores.host.cluster());
+        let host = &self.stores.host;
+        let cluster = self.stores.host.cluster();
         let servers = {
             let compute = &host.views().compute;
             let can_return = compute.kept_servers().map(|kept| &kept.server);

@@ -59,7 +59,8 @@ impl Stores {
 
     /// The questions for the first of these wishes.
     pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
-        let (now, mut bytes) = (self.host.clocks.now().wall, 0);
+        let now = self.host.clocks.now().wall;
+        let mut bytes = 0;
         let ask = |file_selection: &FileSelection| FilesRequest {
             server: file_selection.server,
             calls: self.settings(file_selection.server).filter(|_| file_selection.calls).and_then(|settings| {
@@ -76,7 +77,9 @@ impl Stores {
 
     /// The answers to the first of these questions.
     pub(crate) fn respond(&self, requester: HostId, questions: &[FilesRequest]) -> Vec<FilesResponse> {
-        let (mut room, mut histories, mut all) = (MAX_CALL_BYTES, 0, Vec::new());
+        let mut room = MAX_CALL_BYTES;
+        let mut histories = 0;
+        let mut all = Vec::new();
         for asked in questions {
             if room == 0 || MAX_HISTORIES <= histories {
                 break;
@@ -84,10 +87,12 @@ impl Stores {
             let mut response =
                 self.respond_with_calls(asked, &mut room).unwrap_or(FilesResponse { server: asked.server, ..FilesResponse::default() });
             if let Some(gaps) = &asked.metrics {
-                let (now, mut store) = (self.host.clocks.now().wall, self.metrics.store());
+                let now = self.host.clocks.now().wall;
+                let mut store = self.metrics.store();
                 let has_changed;
                 (response.metrics, has_changed) = store.read(asked.server).history(gaps, now);
-                (response.has_changes, histories) = (response.has_changes || has_changed, histories + usize::from(has_changed));
+                response.has_changes = response.has_changes || has_changed;
+                histories = histories + usize::from(has_changed);
                 if !has_changed && self.is_needless(asked.server, requester) {
                     let _goes_with_its_server_otherwise = store.remove(asked.server);
                 }
@@ -99,17 +104,16 @@ impl Stores {
 
     /// `None` if this host does not know the server yet, or cannot read its calls.
     fn respond_with_calls(&self, FilesRequest { server, calls, .. }: &FilesRequest, room: &mut usize) -> Option<FilesResponse> {
-        let (this, RecordingSettings { folder, .. }) = (self.host.identity.host, self.settings(*server)?);
+        let this = self.host.identity.host;
+        let RecordingSettings { folder, .. } = self.settings(*server)?;
         let is_own = self.host.views().compute.server(*server)?.place.host == this;
         let remembered = lock(&self.copies).copied(*server);
         let store = self.sensors.calls.store();
         let store = store.as_ref()?;
         let recordings = self.sensors.calls.recordings();
         let recording = recordings.systems.get(&RecordedSystem::Server(*server));
-        let (has_let_go, open_since) = (
-            !is_own && recording.is_none(),
-            recording.and_then(|recording| recording.ledger.oldest_announced()).map_or(0, micros),
-        );
+        let has_let_go = !is_own && recording.is_none();
+        let open_since = recording.and_then(|recording| recording.ledger.oldest_announced()).map_or(0, micros);
         drop(recordings);
         let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
         let own = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
@@ -132,7 +136,8 @@ impl Stores {
 
     /// Stores what a host has told.
     pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
-        let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
+        let this = self.host.identity.host;
+        let now = self.host.clocks.now().wall;
         let Some(settings) = self.settings(response.server) else { return Ok(()) };
         if !response.metrics.is_empty() {
             self.metrics.store().merge(response.server, &response.metrics, now)?;
@@ -163,7 +168,8 @@ impl Stores {
                     && let Some(missing_calls) = lacks.iter_mut().rfind(|missing_calls| missing_calls.host == copied.host)
                     && (missing_calls.since + 1..missing_calls.until).contains(&copied.until)
                 {
-                    (missing_calls.since, missing_calls.open_since) = (copied.until, copied.open_since);
+                    missing_calls.since = copied.until;
+                    missing_calls.open_since = copied.open_since;
                 }
             }
         })
@@ -182,7 +188,8 @@ impl Stores {
 
     /// Records the calls that a server of this host had on a lost one as cut.
     pub(super) fn cut_calls(&self, server: ServerId) -> io::Result<()> {
-        let (settings, mut store) = (self.settings(server), self.sensors.calls.store());
+        let settings = self.settings(server);
+        let mut store = self.sensors.calls.store();
         let Some((settings, store)) = settings.zip(store.as_mut()) else { return Ok(()) };
         let lost = Vec::from_iter(
             store.gaps(&settings.folder).iter().map(|missing_calls| missing_calls.host).filter(|host| self.is_lost(*host)),

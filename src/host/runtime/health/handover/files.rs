@@ -76,7 +76,8 @@ impl Copies {
         others: &[HostId],
         now: Duration,
     ) -> BTreeMap<HostId, Vec<FileSelection>> {
-        let (mut due, new) = (Vec::new(), SyncState::default());
+        let mut due = Vec::new();
+        let new = SyncState::default();
         for server in compute.servers() {
             let is_own = server.place.host == this;
             let is_asked = |host: &&HostId| {
@@ -113,8 +114,11 @@ impl Copies {
     /// Returns whether that host has more right now.
     pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, response: Option<&FilesResponse>, now: Duration) -> bool {
         let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else { return false };
-        let (from, link) = (file_selection.host, links.entry(file_selection.host).or_default());
-        (link.asked_at, link.tries, link.has_more) = (Some(now), link.tries.saturating_add(1), false);
+        let from = file_selection.host;
+        let link = links.entry(file_selection.host).or_default();
+        link.asked_at = Some(now);
+        link.tries = link.tries.saturating_add(1);
+        link.has_more = false;
         let Some(response) = response else { return false };
         let is_current = if file_selection.calls { response.is_whole } else { link.revision == Some(response.revision) };
         // Calls that have just changed will have changed again at the next question.

@@ -40,7 +40,8 @@ pub(crate) fn export(
     sensors: &SensorState,
     servers: &[ServerId],
 ) -> Vec<Exported> {
-    let (mut room, mut answer) = (MAX_ANSWER_BYTES, Vec::new());
+    let mut room = MAX_ANSWER_BYTES;
+    let mut answer = Vec::new();
     for id in servers {
         let (addresses, left) = {
             let compute = &host.views().compute;
@@ -102,9 +103,11 @@ impl PhoneStateCache {
                 kept.arrived_at = None;
                 return !kept.bytes.is_empty() && now < *kept.removed_at.get_or_insert(now) + REMOVED_LASTS;
             };
-            (kept.removed_at, kept.addresses) = (None, addresses_of(server));
+            kept.removed_at = None;
+            kept.addresses = addresses_of(server);
             if server.place.host != this {
-                (kept.arrived_at, kept.tried) = (None, None);
+                kept.arrived_at = None;
+                kept.tried = None;
             }
             kept.arrived_at.is_some() || interval(compute, this, server).is_some()
         });
@@ -179,8 +182,8 @@ impl PhoneStateCache {
     pub(super) fn keep(&mut self, from: HostId, answer: Vec<Exported>, asked_at: Duration) {
         let mut held: usize = self.kept.values().map(|kept| kept.bytes.len()).sum();
         for (id, text) in answer {
-            let (kept, bytes) =
-                (self.kept.entry(id).or_default(), BASE64.decode(text.as_bytes()).unwrap_or_default());
+            let kept = self.kept.entry(id).or_default();
+            let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
             if let Some(tried) = kept.tried.as_mut().filter(|_| bytes.is_empty()) {
                 tried.insert(from);
                 continue;
@@ -190,7 +193,8 @@ impl PhoneStateCache {
             kept.asked_at = kept.asked_at.max(complete_at).max(Some(asked_at));
             let after = held - kept.bytes.len() + bytes.len();
             if !bytes.is_empty() && after <= MAX_KEPT_BYTES {
-                (held, kept.bytes) = (after, bytes);
+                held = after;
+                kept.bytes = bytes;
             }
         }
     }

@@ -79,7 +79,8 @@ fn what_a_report_says_is_found_and_is_charged_to_its_source() {
         [("203.0.113.7", "198.51.100.10"), ("2001:db8::7", "2001:db8::10"), ("203.0.113.7", "2001:db8::10")]
     {
         let mut engine = Engine::with_filter(policy.clone(), [7; 16], FilterSize::default());
-        let (source, destination) = (source.parse().unwrap(), destination.parse().unwrap());
+        let source = source.parse().unwrap();
+        let destination = destination.parse().unwrap();
         let report = Report { source, destination, ..report(b"") };
         let mut findings = Vec::new();
         engine.hep(&report, Timestamp::from_seconds(1_000), &mut findings);

@@ -19,7 +19,8 @@ const ENTRIES: u64 = 3_000;
 fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let (data, expected) = log("same", |_| None);
     let history = data.history();
-    let (mut fast, mut slow) = (Folded::default(), Folded::default());
+    let mut fast = Folded::default();
+    let mut slow = Folded::default();
     let seen = at_start(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop).expect("it is folded");
     assert_eq!(beside(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"), seen);
     assert!(same(&fast, &expected) && same(&slow, &expected));
@@ -79,7 +80,8 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
         .expect("it is folded");
     assert_eq!(seen.open_bytes, bytes(2_996));
 
-    let (mut folded, upto) = (Folded::default(), LogIndex::new(ENTRIES));
+    let mut folded = Folded::default();
+    let upto = LogIndex::new(ENTRIES);
     let stops = [(); 3].map(|()| {
         let seen = at_start(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
         (seen.stopped_at.map(|(_, last)| last.get()), folded.applied().get())
@@ -112,12 +114,14 @@ fn log(name: &str, other: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) 
     let data = std::env::temp_dir().join(format!("palisade-fold-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data); // It is mostly not there.
     let mut wal = begin(&data);
-    let (mut folded, mut entries) = (Folded::default(), Vec::new());
+    let mut folded = Folded::default();
+    let mut entries = Vec::new();
     for index in 1..=ENTRIES {
         let envelope = block(index, &folded);
         folded.fold(LogIndex::new(index), &envelope);
         let bytes = other(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
-        let (index, term) = (LogIndex::new(index), Term::new(1));
+        let index = LogIndex::new(index);
+        let term = Term::new(1);
         entries.push(LogEntry { index, term, kind: log_format::wal::EntryKind::Normal, data: bytes });
     }
     for entries in entries.chunks(100) {
@@ -149,7 +153,8 @@ fn block(index: u64, folded: &Folded) -> Envelope {
     let mut id = [0; 16];
     id[..4].copy_from_slice(&number.to_be_bytes());
     let at = Timestamp::from_seconds(1_000);
-    let (id, by) = (CommandId::new(id), Actor::System);
+    let id = CommandId::new(id);
+    let by = Actor::System;
     let command = Command { id, origin: origin(), observed_at: at, by: by.into(), body };
     let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
     command.envelope(events, &folded.model, at, &mut Salt::default)
