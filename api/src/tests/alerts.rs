@@ -310,7 +310,7 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
                 generation: server().generation,
                 condition: Condition::Running(None),
             });
-            report(Report::Silent(server().id, server().condition.1));
+            report(Report::Silent { server: server().id, since: server().condition.1 });
             let is_restart = |task: &&Task| task.work == TaskKind::Restart && task.end.is_none();
             restarts += host.world.views().compute.tasks().filter(is_restart).count();
             work(&host);

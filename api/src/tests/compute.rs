@@ -169,7 +169,7 @@ pub(super) fn capabilities() -> HostCapabilities {
 
 /// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
 pub(super) async fn set_up(host: &Host) {
-    report(host, Report::Capabilities(Some(capabilities()), 20));
+    report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
     for (path, form) in [
         ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
         ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),

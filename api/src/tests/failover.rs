@@ -34,7 +34,7 @@ impl FailoverFixture {
         let fixture =
             Self { host: Host::with_customers().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
         for host in [A, B] {
-            fixture.report(host, Report::Capabilities(Some(capabilities()), 20));
+            fixture.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
             fixture.set_policy(host, UNPLUGS);
         }
         let server =
@@ -64,7 +64,7 @@ impl FailoverFixture {
 
     fn set_policy(&self, host: HostId, policy: LeasePolicy) {
         let replaced = self.host.world.views().compute.leases_of(host).since;
-        self.report(host, Report::LeasePolicy(replaced, policy));
+        self.report(host, Report::LeasePolicy { replaces_since: replaced, policy });
     }
 
     /// The hosts that answer do every step that is due, but end no wait for calls.
@@ -423,7 +423,7 @@ async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
 #[tokio::test]
 async fn the_alert_about_an_engine_service_outlasts_the_failover_of_its_servers() {
     let mut fixture = FailoverFixture::start().await;
-    fixture.report(B, Report::Capabilities(None, 20));
+    fixture.report(B, Report::Capabilities { capabilities: None, lease_seconds: 20 });
     fixture.look(0);
     fixture.look(20);
     let alert = fixture.alert("engines-down").await;

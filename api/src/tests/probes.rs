@@ -10,7 +10,7 @@ use crate::ports::Reads;
 
 async fn on_a_switch(name: &str) -> Host {
     let host = Host::with_customers().await;
-    report(&host, Report::Capabilities(Some(capabilities()), 20));
+    report(&host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
     let form = json!({ "name": name, "range": "10.9.0.0/24", "bridge": "br0" });
     host.local().post("/api/v1/networks", &form).await.ok();
     let network = host.world.views().compute.network(name).unwrap().clone();

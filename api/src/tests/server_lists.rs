@@ -94,7 +94,7 @@ async fn a_pool_that_another_host_shares_is_a_copy() {
     let mut shared = capabilities();
     shared.pools[0].kind = StoreKind::Rbd;
     for (host, without) in [(B, "bare off"), (A, "")] {
-        site.report(host, Report::Capabilities(Some(shared.clone()), 20));
+        site.report(host, Report::Capabilities { capabilities: Some(shared.clone()), lease_seconds: 20 });
         assert_eq!(column(&site.get("vps?only=no_copy").await, "name"), without);
     }
     assert!(site.get("vps/bare").await["safety"]["taken_over"].is_string());

@@ -67,7 +67,7 @@ async fn a_part_needs_the_rights_that_it_needs_alone() {
 
 #[test]
 fn one_change_travels_as_the_command_that_it_is() {
-    let change = CommandBody::compute(ComputeCommand::SetOverbooking(150));
+    let change = CommandBody::compute(ComputeCommand::SetOverbooking { percent: 150 });
     assert_eq!(CommandBody::together([change.clone()]), change);
 }
 

@@ -44,7 +44,7 @@ pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Re
     let pool = started.definition.pool.clone();
     let ran = match compute.server(server) {
         Some(_) => FencingReport::RanAlone { server, pool, holder },
-        None => FencingReport::RanDeleted(server, pool, Box::new(settings_of(&started.definition))),
+        None => FencingReport::RanDeleted { server, pool, spec: Box::new(settings_of(&started.definition)) },
     };
     (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(ran))
 }

@@ -56,7 +56,7 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         },
         CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
         CommandBody::account(CustomerCreated { customer: CUSTOMER.to_owned() }),
-        CommandBody::compute(ComputeCommand::Report(Report::Capabilities(Some(capabilities), 20))),
+        CommandBody::compute(ComputeCommand::Report(Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 })),
         CommandBody::compute(ComputeCommand::add_plain_network(ServerNetwork {
             name,
             customer,
@@ -139,7 +139,7 @@ pub fn site(bytes: &[u8]) -> usize {
         }
     }
     for server in Vec::from_iter(model.compute().points().map(|point| point.server)) {
-        submit(&mut model, CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver(server, None))));
+        submit(&mut model, CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver { server, point: None })));
     }
     count_guarded(&model)
 }
@@ -157,7 +157,7 @@ fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
         }
         SiteRequest::Servers(reported) => {
             let parts = model.compute().unrecorded_from_source(SOURCE, reported).into_iter();
-            parts.map(|part| RemoteReport::ServersReported(site(), part)).collect()
+            parts.map(|part| RemoteReport::ServersReported { source: site(), servers: part }).collect()
         }
         SiteRequest::Status { open, done } => vec![RemoteReport::Failbacks { site: site(), open, done }],
         SiteRequest::Return { server, point, is_last } => {

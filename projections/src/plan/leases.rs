@@ -313,7 +313,7 @@ impl Leases {
             _ if is_inherited => policy.absence,
             _ => return,
         };
-        effects.push(Effect::Report(Report::LeasePolicy(since, LeasePolicy { absence, ..policy })));
+        effects.push(Effect::Report(Report::LeasePolicy { replaces_since: since, policy: LeasePolicy { absence, ..policy } }));
     }
 
     fn renew(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
@@ -467,7 +467,7 @@ impl Leases {
                 let policy = LeasePolicy { seconds, unplugs: self.unplugs == Some(true), absence: None };
                 let is_own = self.inherited != Some(known.since);
                 if self.has_policy(at.compute) && is_own && policy != known.policy && self.leaving.is_none() {
-                    effects.push(Effect::Report(Report::LeasePolicy(known.since, policy)));
+                    effects.push(Effect::Report(Report::LeasePolicy { replaces_since: known.since, policy }));
                 }
                 // No server may start on a promise that an earlier process could still replace, or
                 // that this kernel does not keep.

@@ -176,7 +176,7 @@ pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) 
     let hooks = BTreeSet::from_iter(compute.networks().filter_map(|network| compute.routing_of(network).on_move));
     let limits = hooks.into_iter().filter_map(|hook| {
         let limit = seen.hook_limits.iter().find(|(name, _)| *name == hook).map(|(_, limit)| *limit);
-        compute.is_hook_limit_unrecorded(host, &hook, limit).then_some(Report::HookLimit(hook, limit))
+        compute.is_hook_limit_unrecorded(host, &hook, limit).then_some(Report::HookLimit { hook, requests_per_hour: limit })
     });
     let encryption = seen.encryption.filter(|encryption| compute.is_encryption_unrecorded(host, encryption));
     seen.results

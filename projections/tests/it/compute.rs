@@ -91,7 +91,7 @@ impl Cluster {
         }
         cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
         for host in [ONE, TWO, THREE] {
-            cluster.report(host, Report::Capabilities(Some(capabilities()), 20));
+            cluster.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
         }
         cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
         cluster.pbx = cluster.create(new("pbx"));
@@ -215,7 +215,7 @@ impl Cluster {
         let name = Text::new(format!("host{host}").as_bytes());
         let addresses = vec![[10, 1, 0, 100 + number].into()];
         self.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
-        self.report(host, Report::Capabilities(Some(capabilities()), 20));
+        self.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
         self.promise(host, None);
         host
     }
@@ -223,7 +223,7 @@ impl Cluster {
     /// Logs that a host's kernel unplugs servers after a lease of 20 s.
     fn promise(&mut self, host: HostId, absence: Option<LeaseAbsence>) -> Vec<Event> {
         let policy = LeasePolicy { seconds: 20, unplugs: true, absence };
-        self.report(host, Report::LeasePolicy(self.state().leases_of(host).since, policy))
+        self.report(host, Report::LeasePolicy { replaces_since: self.state().leases_of(host).since, policy })
     }
 
     /// A cluster whose hosts unplug servers, and whose job `geo` has copied `pbx`.
@@ -356,20 +356,20 @@ fn new_in(customer: &str, name: &str) -> NewServer {
 }
 
 fn set_option(server: ServerId, option: ServerOption) -> ComputeCommand {
-    ComputeCommand::Change(server, ServerChange::default(), vec![option])
+    ComputeCommand::Change { server, change: ServerChange::default(), options: vec![option] }
 }
 
 fn set_memory(server: ServerId, bytes: u64) -> ComputeCommand {
-    ComputeCommand::Change(server, ServerChange { memory_bytes: Some(bytes), ..ServerChange::default() }, Vec::new())
+    ComputeCommand::Change { server, change: ServerChange { memory_bytes: Some(bytes), ..ServerChange::default() }, options: Vec::new() }
 }
 
 fn create(new: NewServer) -> ComputeCommand {
-    ComputeCommand::Create(new, Vec::new(), None)
+    ComputeCommand::Create { server: new, options: Vec::new(), setup: None }
 }
 
 fn set_decoys_in_lan() -> ComputeCommand {
     let change = NetworkChange { has_decoys: Some(true), ..NetworkChange::default() };
-    ComputeCommand::ChangeNetwork("lan".to_owned(), change, PolicyChange::default())
+    ComputeCommand::ChangeNetwork { name: "lan".to_owned(), change, policy: PolicyChange::default() }
 }
 
 fn clone_of(original: ServerId, name: &str) -> ComputeCommand {
@@ -391,7 +391,7 @@ fn mac(last: u8) -> Mac {
 }
 
 fn set_mac(server: ServerId, mac: Mac) -> ComputeCommand {
-    ComputeCommand::Change(server, ServerChange { mac: Some(mac), ..ServerChange::default() }, Vec::new())
+    ComputeCommand::Change { server, change: ServerChange { mac: Some(mac), ..ServerChange::default() }, options: Vec::new() }
 }
 
 /// A paused job that replicates all servers to the second host every four hours.

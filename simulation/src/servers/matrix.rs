@@ -164,7 +164,7 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
     plain.settle()?;
     let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
     let commands = [
-        ComputeCommand::Create(users::new_server("pbx"), Vec::new(), None),
+        ComputeCommand::Create { server: users::new_server("pbx"), options: Vec::new(), setup: None },
         ComputeCommand::AddDataset(users::dataset(VAULT)),
         users::replication(geo, true, FailoverMode::Automatic, Some(60)),
         ComputeCommand::add_schedule(users::schedule(
@@ -225,7 +225,7 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
     let nic = NicRequest::default();
     let command = match kind {
         Kind::Pool => users::pool(HOME),
-        Kind::Create => ComputeCommand::Create(users::new_server(&name), Vec::new(), None),
+        Kind::Create => ComputeCommand::Create { server: users::new_server(&name), options: Vec::new(), setup: None },
         Kind::Clone => ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: server,
@@ -241,13 +241,13 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
         Kind::Delete => ComputeCommand::Delete(server),
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
         Kind::Backup => ComputeCommand::Run("backup".to_owned()),
-        Kind::Move => ComputeCommand::Move(server, Some(VAULT)),
-        Kind::LiveMove => ComputeCommand::MoveLive(machine(plain)?, VAULT),
-        Kind::LiveMoveBack => ComputeCommand::MoveLive(moved_machine(plain)?, HOME),
+        Kind::Move => ComputeCommand::Move { server, to: Some(VAULT) },
+        Kind::LiveMove => ComputeCommand::MoveLive { server: machine(plain)?, to: VAULT },
+        Kind::LiveMoveBack => ComputeCommand::MoveLive { server: moved_machine(plain)?, to: HOME },
         Kind::Failback => {
             submit(plain, takeover(false))?;
             until(plain, |plain| plain.state().open_tasks().next().is_none().then_some(()))?;
-            ComputeCommand::Move(server, None)
+            ComputeCommand::Move { server, to: None }
         }
         Kind::Takeover => takeover(false),
         Kind::TakeoverAfterLease => {
@@ -264,15 +264,15 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
             plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(40));
             users::replication(schedule, false, FailoverMode::Automatic, None)
         }
-        Kind::RestartWhenIdle => ComputeCommand::WhenIdle(server, IdleWork::Restart, 600),
-        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost(server, STANDBY),
-        Kind::Snapshot => ComputeCommand::Snapshot(server, name),
+        Kind::RestartWhenIdle => ComputeCommand::WhenIdle { server, work: IdleWork::Restart, idle_seconds: 600 },
+        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost { server, host: STANDBY },
+        Kind::Snapshot => ComputeCommand::Snapshot { server, label: name },
         Kind::Restart => ComputeCommand::Restart(server),
         Kind::Rollback => {
-            submit(plain, ComputeCommand::Snapshot(server, name.clone()))?;
+            submit(plain, ComputeCommand::Snapshot { server, label: name.clone() })?;
             ComputeCommand::Rollback(until(plain, |plain| Some(plain.state().labelled(server, &name)?.id))?)
         }
-        Kind::ChangePool => ComputeCommand::MoveToPool(server, other_pool(plain), None),
+        Kind::ChangePool => ComputeCommand::MoveToPool { server, to: other_pool(plain), idle_seconds: None },
         Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, server)?),
     };
     submit(plain, command)?;
@@ -297,11 +297,7 @@ fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
     let new = NewServer::named("machine", Source::Image("/disk".to_owned()));
     submit(
         plain,
-        ComputeCommand::Create(
-            NewServer { engine: Some(EngineKind::Qemu), may_emulate: true, pool, ..new },
-            Vec::new(),
-            None,
-        ),
+        ComputeCommand::Create { server: NewServer { engine: Some(EngineKind::Qemu), may_emulate: true, pool, ..new }, options: Vec::new(), setup: None },
     )?;
     plain.settle()?;
     plain.state().named("machine").map(|server| server.id).ok_or_else(|| absent("the machine"))
@@ -309,7 +305,7 @@ fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
 
 fn moved_machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
     let id = machine(plain)?;
-    for command in [ComputeCommand::MoveLive(id, VAULT), ComputeCommand::Run("geo".to_owned())] {
+    for command in [ComputeCommand::MoveLive { server: id, to: VAULT }, ComputeCommand::Run("geo".to_owned())] {
         submit(plain, command)?;
         plain.settle()?;
     }

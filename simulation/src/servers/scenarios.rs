@@ -101,7 +101,7 @@ impl Fixture {
     }
 
     fn create(&mut self, name: &str, host: Option<HostId>) -> Result<ServerId, Violation> {
-        self.settle(ComputeCommand::Create(NewServer { host, ..users::new_server(name) }, Vec::new(), None))?;
+        self.settle(ComputeCommand::Create { server: NewServer { host, ..users::new_server(name) }, options: Vec::new(), setup: None })?;
         self.plain.state().named(name).map(|server| server.id).ok_or_else(|| absent(name))
     }
 
@@ -163,7 +163,7 @@ fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checke
     fixture.expect_copies_at(VAULT)?;
     fixture.pass(45)?;
     fixture.expect_copies_at(HOME)?;
-    fixture.ask(ComputeCommand::Move(fixture.pbx, None))?;
+    fixture.ask(ComputeCommand::Move { server: fixture.pbx, to: None })?;
     fixture.expect_after(60, Some(HOME))?;
     fixture.expect_copies_at(STANDBY)
 }
@@ -223,7 +223,7 @@ fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) ->
     fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
     fixture.inject(HOME, Disruption::PowerCut, 1);
     let change = ServerChange { grace_seconds: Some(30), ..ServerChange::default() };
-    fixture.settle(ComputeCommand::Change(fixture.pbx, change, Vec::new()))?;
+    fixture.settle(ComputeCommand::Change { server: fixture.pbx, change, options: Vec::new() })?;
     fixture.pass(5)?;
     fixture.inject(HOME, Disruption::CutOff, 90);
     fixture.take_over(STANDBY)?;
@@ -263,11 +263,11 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
     fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
     fixture.pass(1)?;
     fixture.inject(HOME, Disruption::CutOff, 30);
-    let late = Report::LeasePolicy(known.since, LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..known.policy });
+    let late = Report::LeasePolicy { replaces_since: known.since, policy: LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..known.policy } };
     fixture.ask(ComputeCommand::Report(late))?;
     fixture.take_over(STANDBY)?;
     fixture.plain.settle()?;
-    fixture.settle(ComputeCommand::Move(fixture.pbx, None))?;
+    fixture.settle(ComputeCommand::Move { server: fixture.pbx, to: None })?;
     fixture.inject(HOME, Disruption::ShutDown, 60);
     fixture.pass(3)?;
     fixture.take_over(STANDBY)?;
@@ -359,8 +359,8 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     let other = fixture.create("other", Some(HOME))?;
     let first = fixture.pbx.max(other);
     let last = fixture.pbx.min(other);
-    fixture.ask(ComputeCommand::Change(first, ServerChange::default(), vec![ServerOption::Priority(5)]))?;
-    fixture.ask(ComputeCommand::SetOverbooking(100))?;
+    fixture.ask(ComputeCommand::Change { server: first, change: ServerChange::default(), options: vec![ServerOption::Priority(5)] })?;
+    fixture.ask(ComputeCommand::SetOverbooking { percent: 100 })?;
     let memory_bytes = fixture.server()?.profile.memory_bytes;
     let capacity = Capacity { memory_bytes, processors: 1, pools: Vec::new(), taken_macs: Vec::new() };
     fixture.plain.ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
@@ -377,7 +377,7 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
 fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> Checked {
     let pbx = fixture.pbx;
     let start = ActionKey::Power(fixture.pbx);
-    fixture.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
+    fixture.ask(ComputeCommand::Move { server: pbx, to: Some(VAULT) })?;
     // The server crashes during the first copy, so its host starts it again.
     fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.guests.clear());
     fixture.until(|plain| {
@@ -393,7 +393,7 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
 fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fixture) -> Checked {
     let pbx = fixture.pbx;
     fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.misreports_starts = true);
-    fixture.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
+    fixture.ask(ComputeCommand::Move { server: pbx, to: Some(VAULT) })?;
     fixture.until(|plain| serving_host(plain, pbx) == Some(VAULT))?;
     // The server writes and crashes. One that still ran would stay at the target.
     fixture.plain.step()?;
@@ -406,12 +406,12 @@ fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fix
 
 fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
     fixture.plain.site.calls.insert(fixture.pbx);
-    fixture.ask(ComputeCommand::WhenIdle(fixture.pbx, IdleWork::Move(Some(VAULT)), 600))?;
+    fixture.ask(ComputeCommand::WhenIdle { server: fixture.pbx, work: IdleWork::Move(Some(VAULT)), idle_seconds: 600 })?;
     fixture.expect_after(100, Some(HOME))?;
     fixture.plain.site.calls.clear();
     fixture.expect_after(30, Some(VAULT))?;
     fixture.plain.site.calls.insert(fixture.pbx);
-    fixture.ask(ComputeCommand::WhenIdle(fixture.pbx, IdleWork::Stop(None), 60))?;
+    fixture.ask(ComputeCommand::WhenIdle { server: fixture.pbx, work: IdleWork::Stop(None), idle_seconds: 60 })?;
     fixture.expect_after(55, Some(VAULT))?;
     fixture.expect_after(15, None)?;
     let output = fixture.plain.state().tasks().next().and_then(|task| task.output_of(Step::AwaitIdle));
@@ -419,11 +419,11 @@ fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
 }
 
 fn a_drain_empties_a_host_and_keeps_new_servers_off(fixture: &mut Fixture) -> Checked {
-    fixture.ask(ComputeCommand::Drain(HOME, 600))?;
+    fixture.ask(ComputeCommand::Drain { host: HOME, idle_seconds: 600 })?;
     fixture.expect_after(60, Some(STANDBY))?;
     let new = fixture.create("new", None)?;
     expect(serving_host(&fixture.plain, new) == Some(VAULT), "a new server avoids the drained host")?;
-    fixture.ask(ComputeCommand::Undrain(HOME, 600))?;
+    fixture.ask(ComputeCommand::Undrain { host: HOME, idle_seconds: 600 })?;
     fixture.expect_after(60, Some(HOME))
 }
 

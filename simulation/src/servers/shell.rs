@@ -225,7 +225,7 @@ impl Site {
             shell.capabilities_due = Some(at.now + 2 * PAUSE);
             renewal
                 .iter()
-                .for_each(|()| self.report(*host, Report::Capabilities(capabilities.clone(), at.lease_seconds)));
+                .for_each(|()| self.report(*host, Report::Capabilities { capabilities: capabilities.clone(), lease_seconds: at.lease_seconds }));
         }
     }
 

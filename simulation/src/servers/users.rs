@@ -128,7 +128,7 @@ pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<
     let schedule_name = format!("to-{host}");
     match (state.networks().next(), state.servers().next(), state.plan(&schedule_name)) {
         (None, ..) => network(),
-        (_, None, _) => Some(ComputeCommand::Create(new_server(&name(prng)), Vec::new(), None)),
+        (_, None, _) => Some(ComputeCommand::Create { server: new_server(&name(prng)), options: Vec::new(), setup: None }),
         (_, Some(server), _) if !server.is_on => Some(ComputeCommand::Start(server.id)),
         (.., Some(_)) => Some(ComputeCommand::Run(schedule_name)),
         (.., None) => {
@@ -167,11 +167,7 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         return network();
     }
     if servers.is_empty() || (has_room && prng.chance(50)) {
-        return Some(ComputeCommand::Create(
-            NewServer { nic: nic(prng), ..new_server(&name(prng)) },
-            Vec::new(),
-            None,
-        ));
+        return Some(ComputeCommand::Create { server: NewServer { nic: nic(prng), ..new_server(&name(prng)) }, options: Vec::new(), setup: None });
     }
     let enabled = |name: &str, to| {
         Some(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..schedule(name, to) }))
@@ -202,12 +198,12 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         },
         13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_tasks().collect::<Vec<_>>())?.id),
         15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
-        16..=17 if state.is_draining(host) => ComputeCommand::Undrain(host, 20),
-        16 => ComputeCommand::Drain(host, 20),
+        16..=17 if state.is_draining(host) => ComputeCommand::Undrain { host, idle_seconds: 20 },
+        16 => ComputeCommand::Drain { host, idle_seconds: 20 },
         18 => ComputeCommand::SetDefaults(defaults(prng, state)),
         19..=20 => {
             let server = prng.pick(&servers)?.id;
-            ComputeCommand::Change(server, ServerChange::default(), vec![safety(prng, state)?])
+            ComputeCommand::Change { server, change: ServerChange::default(), options: vec![safety(prng, state)?] }
         }
         _ => {
             let server = *prng.pick(&servers)?;
@@ -221,7 +217,7 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
         prng.pick(&state.replicas(server).collect::<Vec<_>>()).map(|point| (point.place.host, point.id));
     Some(match prng.below(24) {
         0..=2 => ComputeCommand::Start(server.id),
-        3 => ComputeCommand::Stop(server.id, None),
+        3 => ComputeCommand::Stop { server: server.id, grace_seconds: None },
         4 => ComputeCommand::Delete(server.id),
         5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone(NewClone {
             with_trunks: false,
@@ -241,18 +237,18 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
                 grace_seconds,
                 ..ServerChange::default()
             };
-            ComputeCommand::Change(server.id, change, Vec::new())
+            ComputeCommand::Change { server: server.id, change, options: Vec::new() }
         }
-        9..=10 => ComputeCommand::Move(server.id, Some(host)),
+        9..=10 => ComputeCommand::Move { server: server.id, to: Some(host) },
         11 => {
             let works =
                 [IdleWork::Move(Some(host)), IdleWork::Move(None), IdleWork::Restart, IdleWork::Stop(None)];
-            ComputeCommand::WhenIdle(server.id, *prng.pick(&works)?, 20)
+            ComputeCommand::WhenIdle { server: server.id, work: *prng.pick(&works)?, idle_seconds: 20 }
         }
-        12 => ComputeCommand::Move(server.id, None),
-        13 => ComputeCommand::RestoreTestOnHost(server.id, replica?.0),
+        12 => ComputeCommand::Move { server: server.id, to: None },
+        13 => ComputeCommand::RestoreTestOnHost { server: server.id, host: replica?.0 },
         14 if prng.chance(500) => ComputeCommand::Restart(server.id),
-        14 => ComputeCommand::Snapshot(server.id, name(prng)),
+        14 => ComputeCommand::Snapshot { server: server.id, label: name(prng) },
         15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(server.id))?.id),
         _ => {
             let (to, point) = replica?;
@@ -285,9 +281,9 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
     };
     let own = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|address| address.address);
     Some(match (own, prng.below(4)) {
-        (Some(address), 0) => ComputeCommand::RemoveAddress(server.id, address),
-        (Some(address), 1) => ComputeCommand::ChangeAddress(server.id, address, request),
-        _ => ComputeCommand::AddAddress(server.id, request),
+        (Some(address), 0) => ComputeCommand::RemoveAddress { server: server.id, address },
+        (Some(address), 1) => ComputeCommand::ChangeAddress { server: server.id, address, request },
+        _ => ComputeCommand::AddAddress { server: server.id, request },
     })
 }
 

@@ -180,7 +180,7 @@ impl Cluster {
                 HOUSEKEEPING,
                 CommandBody::EnrolHost { host, name, addresses: Vec::new(), peer: None },
             )?;
-            self.report(host, Report::Capabilities(Some(capabilities()), 15))?;
+            self.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 15 })?;
         }
         let place = PoolRef {
             host: self.state().engine_hosts().next().context("no host has a pool")?,
@@ -203,7 +203,7 @@ impl Cluster {
         for number in 0..servers {
             let mut new = NewServer::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
             new.customer = number.checked_rem(customers).map(customer);
-            self.ask(ComputeCommand::CreateAnywhere(new, Vec::new(), None))?;
+            self.ask(ComputeCommand::CreateAnywhere { server: new, options: Vec::new(), setup: None })?;
             self.do_tasks()?;
         }
         for (server, turn, host) in

@@ -46,7 +46,7 @@ mod tests {
     #[test]
     fn parts_arrive_as_they_were_sent_unless_they_have_parts() {
         let created = CommandBody::account(CustomerCreated { customer: "acme".to_owned() });
-        let overbooking = CommandBody::compute(ComputeCommand::SetOverbooking(150));
+        let overbooking = CommandBody::compute(ComputeCommand::SetOverbooking { percent: 150 });
         let settings = CommandBody::ChangeSettings { expected_version: 4, changes: Vec::new() };
         let server = Part { member: "server".to_owned(), body: overbooking };
         let parts = vec![Part::from(created), server, Part::from(settings)];

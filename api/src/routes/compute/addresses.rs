@@ -27,7 +27,7 @@ async fn add_address(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostServerAddress { network, address, mac } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
-    give_address(call, ComputeCommand::AddAddress(server, request)).await
+    give_address(call, ComputeCommand::AddAddress { server, request }).await
 }
 
 async fn change_address(mut call: Call) -> Result<Response, ApiError> {
@@ -35,13 +35,13 @@ async fn change_address(mut call: Call) -> Result<Response, ApiError> {
     let old = address_from_path(&call)?;
     let PutServerAddress { network, address } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
-    give_address(call, ComputeCommand::ChangeAddress(server, old, request)).await
+    give_address(call, ComputeCommand::ChangeAddress { server, address: old, request }).await
 }
 
 async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let address = address_from_path(&call)?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress(server, address)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress { server, address }).await
 }
 
 async fn give_address(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {

@@ -66,7 +66,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let only = awaited.first().filter(|_| awaited.len() == 1);
     let former = awaited.iter().find(|pool| is_at(pool, &path)).or(only).map(|pool| pool.name.clone());
     answer.pool = name.or(former).or(free).unwrap_or_default();
-    let command = RemoteCommand::AdoptPool(PoolRef { host, pool: answer.pool.clone() }, path);
+    let command = RemoteCommand::AdoptPool { pool: PoolRef { host, pool: answer.pool.clone() }, path };
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     respond::json(
         StatusCode::ACCEPTED,
@@ -279,12 +279,12 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
                 held.epoch,
                 Box::new(new),
             )),
-            false => RemoteCommand::AdoptServer(place.clone(), held.server, held.epoch, Box::new(new)),
+            false => RemoteCommand::AdoptServer { pool: place.clone(), id: held.server, epoch: held.epoch, server: Box::new(new) },
         };
         index = write.submit(&app.ports, body(command)).await?;
     }
     if left_behind {
-        let command = CommandBody::compute(ComputeCommand::LeaveBehind(place.clone(), held.server));
+        let command = CommandBody::compute(ComputeCommand::LeaveBehind { pool: place.clone(), server: held.server });
         index = write.submit(&app.ports, command).await?;
     }
     let given = spec.clone();
@@ -296,7 +296,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     for chunk in copies.chunks(FoundRecoveryPoint::MAX) {
         let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));
         index =
-            part.submit(&app.ports, body(RemoteCommand::AdoptPoints(place.clone(), chunk.to_vec()))).await?;
+            part.submit(&app.ports, body(RemoteCommand::AdoptPoints { pool: place.clone(), points: chunk.to_vec() })).await?;
     }
     let listed = count_listed(&app.ports.reads.views().compute, &place, &copies);
     let name = escape_for_display(&spec.name);

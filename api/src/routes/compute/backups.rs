@@ -127,7 +127,7 @@ struct RemoveDatasetQuery {
 async fn remove_dataset(call: Call) -> Result<Response, ApiError> {
     let RemoveDatasetQuery { with_backups } = call.query()?;
     let name = call.path_value("dataset").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveDataset(name, with_backups)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveDataset { name, with_backups }).await
 }
 
 #[derive(Deserialize)]

@@ -90,8 +90,8 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     }
     let may_enter = call.rights()?.has(Privilege::ServerEnter);
     let asked = match update_command(&app, work, may_enter, form).await? {
-        Some(command) => BatchCommand::Update(command, work.idle_seconds.unwrap_or(0), servers),
-        None => BatchCommand::Order(work, servers),
+        Some(command) => BatchCommand::Update { command, idle_seconds: work.idle_seconds.unwrap_or(0), servers },
+        None => BatchCommand::Order { work, servers },
     };
     write.submit(&app.ports, CommandBody::compute(ComputeCommand::Batch(asked))).await?;
     let now = app.ports.reads.now();

@@ -121,7 +121,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostCertificate { name, server } = call.json().await?;
     call.catch_up_with_log().await;
     let server = server.map(|typed| find_server(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
-    submit(call, CertificateCommand::Add(name, server)).await
+    submit(call, CertificateCommand::Add { name, server }).await
 }
 
 async fn change(call: Call, command: fn(String) -> CertificateCommand) -> Result<Response, ApiError> {
@@ -186,5 +186,5 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
 async fn set_names(mut call: Call) -> Result<Response, ApiError> {
     let PutCertificateNames { names } = call.json().await?;
     let customer = short_name(call.path_value("partition"));
-    submit(call, CertificateCommand::GiveNames(customer, names)).await
+    submit(call, CertificateCommand::GiveNames { customer, names }).await
 }

@@ -147,7 +147,7 @@ async fn unblock(mut call: Call) -> Result<Response, ApiError> {
         .collect::<Result<_, _>>()?;
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Customer(customer, CustomerCommand::Unblock(sources)),
+        ComputeCommand::Customer { name: customer, command: CustomerCommand::Unblock(sources) },
     )
     .await
 }
@@ -194,15 +194,15 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
         )?;
     }
     let listed = CustomerCommand::List { list, networks, seconds, note: Text::new(note.as_bytes()) };
-    call.submit_compute(StatusCode::CREATED, ComputeCommand::Customer(customer, listed)).await
+    call.submit_compute(StatusCode::CREATED, ComputeCommand::Customer { name: customer, command: listed }).await
 }
 
 async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_of(&call)?;
     let PostCustomerRemoval { networks } = call.json().await?;
-    let delisted = CustomerCommand::Delist(list, parse_networks(&networks)?);
-    call.submit_compute(StatusCode::OK, ComputeCommand::Customer(customer, delisted)).await
+    let delisted = CustomerCommand::Delist { list, networks: parse_networks(&networks)? };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Customer { name: customer, command: delisted }).await
 }
 
 async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
@@ -234,7 +234,7 @@ async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
     let geo = GeoProtection { is_on: policy.is_some(), policy: policy.unwrap_or(GeoPolicy::Deny), countries };
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Customer(customer, CustomerCommand::SetCountries(geo)),
+        ComputeCommand::Customer { name: customer, command: CustomerCommand::SetCountries(geo) },
     )
     .await
 }

@@ -79,7 +79,7 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
     let app = call.app.clone();
     let within = call.wait();
     let is_removal = matches!(command, CustomerCommand::Remove | CustomerCommand::Purge(_));
-    let index = call.submit(CommandBody::compute(ComputeCommand::Customer(name.clone(), command))).await?;
+    let index = call.submit(CommandBody::compute(ComputeCommand::Customer { name: name.clone(), command })).await?;
     let is_done = |views: &ReadModels| match is_removal {
         true => !views.accounts.has_customer(&name),
         false => servers_of(views, &name).all(|server| is_settled(views, server)),

@@ -80,7 +80,7 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
 async fn undelete_server(mut call: Call) -> Result<Response, ApiError> {
     let server = server_in_path(&mut call).await?;
     let PostUndelete { name } = call.optional_json().await?;
-    call.submit_task(ComputeCommand::Undelete(server, name)).await
+    call.submit_task(ComputeCommand::Undelete { server, new_name: name }).await
 }
 
 async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
@@ -129,8 +129,8 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let name = name.map_or_else(|| kept.name.clone(), |typed| short_name(&typed));
     let app = call.app.clone();
     let within = call.wait();
-    let undelete = CustomerCommand::Undelete(kept.removed_at, Some(name.clone()));
-    let index = call.submit(CommandBody::compute(ComputeCommand::Customer(kept.name, undelete))).await?;
+    let undelete = CustomerCommand::Undelete { removed_at: kept.removed_at, new_name: Some(name.clone()) };
+    let index = call.submit(CommandBody::compute(ComputeCommand::Customer { name: kept.name, command: undelete })).await?;
     let is_done = |views: &ReadModels| {
         views.compute.kept_customers().all(|customer| customer.removed_at != kept.removed_at)
             && kept.servers.keys().filter_map(|id| views.compute.server(*id)).all(|server| is_settled(views, server))
@@ -151,7 +151,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn erase(kept: KeptCustomer) -> CommandBody {
-    CommandBody::compute(ComputeCommand::Customer(kept.name, CustomerCommand::Purge(Some(kept.removed_at))))
+    CommandBody::compute(ComputeCommand::Customer { name: kept.name, command: CustomerCommand::Purge(Some(kept.removed_at)) })
 }
 
 async fn purge_customer(mut call: Call) -> Result<Response, ApiError> {

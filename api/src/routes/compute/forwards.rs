@@ -34,7 +34,7 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("ports", advice));
     }
     let forward = Forward { protocol, ports, to_port: to_port.unwrap_or(ports.first) };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward(server, forward, at)))
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward { server, forward, address: at }))
         .await
 }
 
@@ -42,7 +42,7 @@ async fn move_forwards(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostForwardsMove { at } = call.json().await?;
     let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::MoveForwards(server, at))).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::MoveForwards { server, address: at })).await
 }
 
 async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
@@ -55,7 +55,7 @@ async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
     let ports = parse_ports(ports)?;
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Routing(RoutingCommand::RemoveForward(server, protocol, ports)),
+        ComputeCommand::Routing(RoutingCommand::RemoveForward { server, protocol, ports }),
     )
     .await
 }

@@ -26,9 +26,9 @@ pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError>
 
 pub(super) const fn command_for(server: ServerId, work: IdleWork, deadline: Option<u32>) -> ComputeCommand {
     match (work, deadline) {
-        (_, Some(seconds)) => ComputeCommand::WhenIdle(server, work, seconds),
-        (IdleWork::Move(to), None) => ComputeCommand::Move(server, to),
-        (IdleWork::Stop(grace), None) => ComputeCommand::Stop(server, grace),
+        (_, Some(seconds)) => ComputeCommand::WhenIdle { server, work, idle_seconds: seconds },
+        (IdleWork::Move(to), None) => ComputeCommand::Move { server, to },
+        (IdleWork::Stop(grace), None) => ComputeCommand::Stop { server, grace_seconds: grace },
         (IdleWork::Restart, None) => ComputeCommand::Restart(server),
     }
 }

@@ -95,7 +95,7 @@ async fn offer_image(mut call: Call) -> Result<Response, ApiError> {
     }
     let offer = parse_offer(offered_to_all.unwrap_or_default(), offered_to.unwrap_or_default())?;
     let name = call.path_value("image").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::OfferImage(name, offer)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::OfferImage { name, offer }).await
 }
 
 async fn remove_image(call: Call) -> Result<Response, ApiError> {

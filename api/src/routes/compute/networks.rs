@@ -109,7 +109,7 @@ fn reach_command(network: &str, typed: &[String]) -> Result<ComputeCommand, ApiE
         })
     };
     let reaches = typed.iter().map(parse).collect::<Result<_, _>>()?;
-    Ok(ComputeCommand::Routing(RoutingCommand::SetReach(network.to_owned(), reaches)))
+    Ok(ComputeCommand::Routing(RoutingCommand::SetReach { network: network.to_owned(), rules: reaches }))
 }
 
 fn parse_offer(typed: Vec<String>) -> ImageOffer {
@@ -166,8 +166,8 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
     let reach = (!reaches.is_empty()).then(|| reach_command(&network.name, &reaches)).transpose()?;
     let command = match routing == NewRouting::default() {
-        true => ComputeCommand::AddNetwork(network, services, policy),
-        false => ComputeCommand::Routing(RoutingCommand::AddNetwork(network, services, policy, routing)),
+        true => ComputeCommand::AddNetwork { network, services, policy },
+        false => ComputeCommand::Routing(RoutingCommand::AddNetwork { network, services, policy, routing }),
     };
     let changes = [command].into_iter().chain(offer).chain(reach).collect();
     let added = call.submit_together(StatusCode::CREATED, changes).await?;
@@ -213,11 +213,11 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
     let offer =
         offered_to.map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
     let fence = fence.as_ref().map(parse_fence).transpose()?;
-    let fence = fence.map(|fence| ComputeCommand::Routing(RoutingCommand::SetFence(name.clone(), fence)));
+    let fence = fence.map(|fence| ComputeCommand::Routing(RoutingCommand::SetFence { network: name.clone(), fence }));
     let reach = reaches.map(|typed| reach_command(&name, &typed)).transpose()?;
     let mut changes = Vec::from_iter(offer.into_iter().chain(routing).chain(fence).chain(reach));
     if changes.is_empty() || change != NetworkChange::default() || policy != PolicyChange::default() {
-        changes.push(ComputeCommand::ChangeNetwork(name, change, policy));
+        changes.push(ComputeCommand::ChangeNetwork { name, change, policy });
     }
     call.submit_together(StatusCode::OK, changes).await
 }

@@ -87,7 +87,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         let made = server_command(&mut call, &steps, server).await;
         let (command, setup) = made.map_err(|error| error.within("server"))?;
         parts.push(Part { member: "server".to_owned(), body: CommandBody::compute(command) });
-        let equip = ComputeCommand::Customer(steps.customer.clone(), CustomerCommand::Equip(wants_jobs));
+        let equip = ComputeCommand::Customer { name: steps.customer.clone(), command: CustomerCommand::Equip { with_copies: wants_jobs } };
         parts.push(Part::from(CommandBody::compute(equip)));
         accounts = Some(setup.accounts);
         request_missing_bridge_reports(&steps.app).await;
@@ -126,7 +126,7 @@ fn customer_parts(customer: &str, form: PatchCustomer) -> Result<Vec<Part>, ApiE
     let texts = description_command(customer, &form)?;
     let limits = limits_command(customer, &form);
     let quotas = parse_quotas(form)?;
-    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas(customer.to_owned(), quotas));
+    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas { customer: customer.to_owned(), quotas });
     let created = CommandBody::account(CustomerCreated { customer: customer.to_owned() });
     let settings = [quotas, limits, texts].into_iter().flatten().map(CommandBody::compute);
     Ok([created].into_iter().chain(settings).map(Part::from).collect())

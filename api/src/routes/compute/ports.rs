@@ -49,7 +49,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let change = parse_change(call.json().await?)?;
     let visits = if call.is_confirmed { None } else { fetch_visits(&call.app, id).await };
     harm::check(checked_harm(&call.app, id, &change, visits.as_ref())?, call.is_confirmed)?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::ChangePorts(id, change)))
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::ChangePorts { server: id, change }))
         .await
 }
 

@@ -73,7 +73,7 @@ async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
     let mut changes = Vec::from_iter(limits_command(&customer, &form));
     let quotas = parse_quotas(form)?;
     if !quotas.is_empty() || texts.is_none() {
-        changes.push(ComputeCommand::SetQuotas(customer, quotas));
+        changes.push(ComputeCommand::SetQuotas { customer, quotas });
     }
     changes.extend(texts);
     call.submit_together(StatusCode::OK, changes).await
@@ -89,7 +89,7 @@ pub(super) fn description_command(
     let change = DescriptionChange { display_name, contact, note };
     change.check()?;
     Ok((change != DescriptionChange::default())
-        .then(|| ComputeCommand::Customer(customer.to_owned(), CustomerCommand::Describe(change))))
+        .then(|| ComputeCommand::Customer { name: customer.to_owned(), command: CustomerCommand::Describe(change) }))
 }
 
 /// The command for the limits that are given, if any is.
@@ -102,7 +102,7 @@ pub(super) fn limits_command(customer: &str, form: &PatchCustomer) -> Option<Com
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     (!limits.is_empty())
-        .then(|| ComputeCommand::Customer(customer.to_owned(), CustomerCommand::SetLimits(limits)))
+        .then(|| ComputeCommand::Customer { name: customer.to_owned(), command: CustomerCommand::SetLimits(limits) })
 }
 
 async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
@@ -113,5 +113,5 @@ async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
 
 async fn set_overbooking(mut call: Call) -> Result<Response, ApiError> {
     let PutCapacity { memory_percent } = call.json().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::SetOverbooking(memory_percent)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::SetOverbooking { percent: memory_percent }).await
 }

@@ -129,7 +129,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     };
     for (id, name, to) in moves {
         let seconds = deadline_seconds.unwrap_or(MAX_DEADLINE_SECONDS);
-        let command = ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), seconds);
+        let command = ComputeCommand::WhenIdle { server: id, work: IdleWork::Move(Some(to)), idle_seconds: seconds };
         each.start_or_skip(id, &name, Ok(ServerAction::Submit(Box::new(command)))).await?;
     }
     respond::json(StatusCode::ACCEPTED, &each.finish())

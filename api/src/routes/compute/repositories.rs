@@ -73,7 +73,7 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     let repository = Repository { location, secrets, keeps_state };
     let command = match never_deletes {
         true => RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes },
-        false => RemoteCommand::AddRepository(dataset, repository),
+        false => RemoteCommand::AddRepository { dataset, repository },
     };
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     let answer = DatasetWritten { log_index: started.log_index, task: started.task, password: made };
@@ -146,7 +146,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         Some(never_deletes) => {
             RemoteCommand::DefineRepository { dataset, repository, is_new: false, never_deletes }
         }
-        None => RemoteCommand::ChangeRepository(dataset, repository),
+        None => RemoteCommand::ChangeRepository { dataset, repository },
     });
     let started = start_task(&app, &write, command).await?;
     respond::json(

@@ -294,11 +294,11 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
     let mut changes = Vec::new();
     // The settings come first, so that they can make the server fit the new owner's quota.
     if has_settings || form.customer.is_none() {
-        changes.push(ComputeCommand::Change(server, change, options));
+        changes.push(ComputeCommand::Change { server, change, options });
     }
     if let Some(customer) = form.customer {
         let handover = projections::decide::CustomerCommand::TakeServer(server);
-        changes.push(ComputeCommand::Customer(short_name(&customer), handover));
+        changes.push(ComputeCommand::Customer { name: short_name(&customer), command: handover });
     }
     call.submit_together(StatusCode::OK, changes).await
 }
@@ -307,13 +307,13 @@ async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PutServerMac { mac, live } = call.json().await?;
     let change = ServerChange { mac: Some(parse_mac(&mac)?), is_live: live, ..ServerChange::default() };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change(server, change, Vec::new())).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change { server, change, options: Vec::new() }).await
 }
 
 async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let empty = vec![ServerOption::Iso(String::new())];
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change(server, ServerChange::default(), empty)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change { server, change: ServerChange::default(), options: empty }).await
 }
 
 async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
@@ -332,7 +332,7 @@ async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
     let PostServerStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
     let deadline = idle_deadline(PostWhenIdle { when_idle: Some(when_idle), deadline_seconds })?;
     if deadline.is_none() {
-        return call.submit_power(server, ComputeCommand::Stop(server, grace_seconds)).await;
+        return call.submit_power(server, ComputeCommand::Stop { server, grace_seconds }).await;
     }
     let started = call.start_task(command_for(server, IdleWork::Stop(grace_seconds), deadline)).await?;
     match started.task {

@@ -106,7 +106,7 @@ impl ServerAccess {
 
     /// Asks the leader to check the caller's rights and to record the access.
     pub(super) async fn record(&self, access: GuestAccess) -> Result<(), ApiError> {
-        let command = CommandBody::compute(ComputeCommand::Enter(self.server, access));
+        let command = CommandBody::compute(ComputeCommand::Enter { server: self.server, access });
         self.write.submit(&self.app.ports, command).await.map(drop)
     }
 

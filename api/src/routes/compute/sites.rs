@@ -157,14 +157,14 @@ async fn add_site(mut call: Call) -> Result<Response, ApiError> {
     let before = check_pairing(&mut call, &name, false).await?;
     let app = call.app.clone();
     let pairing = app.ports.engines.pair(invitation.trim().to_owned(), before.map(|site| site.id));
-    let command = RemoteCommand::AddSite(name, pairing.await.map_err(site_error)?);
+    let command = RemoteCommand::AddSite { name, pairing: pairing.await.map_err(site_error)? };
     call.submit_compute(StatusCode::CREATED, ComputeCommand::Remote(command)).await
 }
 
 async fn change_source(mut call: Call) -> Result<Response, ApiError> {
     let PatchSite { quota_bytes, keep_days } = call.json().await?;
     let name = call.path_value("site").to_owned();
-    let command = RemoteCommand::ChangeSource(name, SourceChange { quota_bytes, keep_days });
+    let command = RemoteCommand::ChangeSource { name, change: SourceChange { quota_bytes, keep_days } };
     call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command)).await
 }
 
@@ -179,7 +179,7 @@ async fn remove_site(call: Call) -> Result<Response, ApiError> {
     let RemoveSiteQuery { with_points } = call.query()?;
     let name = call.path_value("site").to_owned();
     let app = call.app.clone();
-    let command = ComputeCommand::Remote(RemoteCommand::RemoveSite(name.clone(), with_points));
+    let command = ComputeCommand::Remote(RemoteCommand::RemoveSite { name: name.clone(), with_points });
     let index = call.submit(CommandBody::compute(command)).await?;
     let compute = &app.ports.reads.views().compute;
     let kept = compute.servers_of_source(&name).flat_map(|(id, _)| compute.points_from_site(id));
@@ -197,6 +197,6 @@ async fn unmap_network(call: Call) -> Result<Response, ApiError> {
 
 async fn set_mapping(call: Call, to: Option<String>) -> Result<Response, ApiError> {
     let [site, network] = ["site", "network"].map(|name| call.path_value(name).to_owned());
-    let command = RemoteCommand::MapNetwork(site, network, to);
+    let command = RemoteCommand::MapNetwork { source: site, network, local_network: to };
     call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command)).await
 }

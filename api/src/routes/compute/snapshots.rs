@@ -21,13 +21,13 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn take_snapshot(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostServerSnapshot { label } = call.json().await?;
-    call.submit_task(ComputeCommand::Snapshot(server, label)).await
+    call.submit_task(ComputeCommand::Snapshot { server, label }).await
 }
 
 async fn remove_snapshot(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let label = call.path_value("label").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSnapshot(server, label)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSnapshot { server, label }).await
 }
 
 async fn roll_back(mut call: Call) -> Result<Response, ApiError> {

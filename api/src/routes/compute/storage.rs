@@ -125,7 +125,7 @@ async fn remove_pool(call: Call) -> Result<Response, ApiError> {
 async fn change_pool(call: Call, host: Option<String>, change: PoolChange) -> Result<Response, ApiError> {
     let host = named_or_local_host(&call.app, host.as_deref())?;
     let place = PoolRef { host, pool: call.path_value("name").to_owned() };
-    call.submit_task(ComputeCommand::ChangePool(place, change)).await
+    call.submit_task(ComputeCommand::ChangePool { pool: place, change }).await
 }
 
 async fn list_templates(mut call: Call) -> Result<Response, ApiError> {

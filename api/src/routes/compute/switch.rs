@@ -68,10 +68,10 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
             return Err(ApiError::invalid_field("pool", "a live move chooses its pool itself; leave it out"));
         }
         (false, _) if let Some(pool) = pool => {
-            ComputeCommand::MoveToPool(server, PoolRef { host: to, pool }, deadline)
+            ComputeCommand::MoveToPool { server, to: PoolRef { host: to, pool }, idle_seconds: deadline }
         }
         (false, _) => command_for(server, IdleWork::Move(Some(to)), deadline),
-        (true, None) => ComputeCommand::MoveLive(server, to),
+        (true, None) => ComputeCommand::MoveLive { server, to },
         (true, Some(_)) => {
             return Err(ApiError::invalid_field("when_idle", "a live move cuts no call; leave it out"));
         }
@@ -124,5 +124,5 @@ async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> 
     let server = call.server().await?;
     let PostServerTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.submit_task(ComputeCommand::RestoreTestOnHost(server, to)).await
+    call.submit_task(ComputeCommand::RestoreTestOnHost { server, host: to }).await
 }

@@ -46,7 +46,7 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
         }
         api_error(problem)
     })?;
-    let record = ComputeCommand::TestCall(id, TestCallCommand::Record(made));
+    let record = ComputeCommand::TestCall { server: id, command: TestCallCommand::Record(made) };
     write.submit(ports, CommandBody::compute(record)).await?;
     let recorded =
         RecordedTestCall { at: ports.reads.now(), occasion: TestCallOccasion::Request, call: made };
@@ -69,7 +69,7 @@ async fn set(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
     let form = call.secret_json().await?;
     let setting = setting_of(&call.app, form).await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::TestCall(id, TestCallCommand::Set(setting))).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::TestCall { server: id, command: TestCallCommand::Set(setting) }).await
 }
 
 /// Each change needs the password, so that no user dials another number with a stored one.

@@ -55,7 +55,7 @@ pub(in crate::decide) fn check(
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "no user may ask for a command that is not named")]
 fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result<(), Refused> {
-    if !matches!(body, CommandBody::Compute(asked) if matches!(**asked, crate::decide::ComputeCommand::ReadCalls(..)))
+    if !matches!(body, CommandBody::Compute(asked) if matches!(**asked, crate::decide::ComputeCommand::ReadCalls { .. }))
     {
         rights.require_write_access()?;
     }

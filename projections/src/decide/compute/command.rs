@@ -245,7 +245,7 @@ pub enum RoutineResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
     /// The capabilities of the host's engine service, and the host's lease time in seconds.
-    Capabilities(Option<HostCapabilities>, u32),
+    Capabilities { capabilities: Option<HostCapabilities>, lease_seconds: u32 },
     /// The condition of a virtual server.
     Condition {
         /// The server.
@@ -288,18 +288,18 @@ pub enum Report {
         points: Vec<RecoveryPointId>,
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
-    Measured(ServerId, RecoveryPointId, u64),
+    Measured { server: ServerId, point: RecoveryPointId, bytes: u64 },
     /// The memory of the reporting host, and the room in its pools.
     Capacity(Capacity),
     /// The kinds of packets that the filters of the reporting host's servers have met.
     Filtered(Vec<(ServerId, Vec<Filtered>)>),
     /// A server of the reporting host has answered OPTIONS on this port.
-    SipAnswered(ServerId, u16),
+    SipAnswered { server: ServerId, port: u16 },
     /// A server of the reporting host stays silent in the run that the log knows since this time.
-    Silent(ServerId, Timestamp),
+    Silent { server: ServerId, since: Timestamp },
     /// New terms for the leases of the reporting host. They replace only the terms that the log has
     /// since this time, so a late report changes nothing.
-    LeasePolicy(Timestamp, LeasePolicy),
+    LeasePolicy { replaces_since: Timestamp, policy: LeasePolicy },
     /// These servers of the reporting host need no lease.
     Waive(Vec<ServerId>),
     /// These servers of the reporting host have a lease again. The log has waived each since the
@@ -312,11 +312,11 @@ pub enum Report {
     /// The usage of a day that is over.
     Usage(UsageReport),
     /// The size of the volume of a server on the reporting host, as a quota counts it.
-    VolumeSize(ServerId, u64),
+    VolumeSize { server: ServerId, bytes: u64 },
     /// A fault of a host has begun, or is over.
     Fault(FaultObserved),
     /// The phones are back that this job has interrupted, or the wait for them is over.
-    PhonesBack(TaskId, PhonesBack),
+    PhonesBack { task: TaskId, phones: PhonesBack },
     /// The leader finds that the cluster lacks a safe default that no user has chosen against.
     FirstDefaults,
     /// How routine copies of the reporting host's servers have got on, each in this run.
@@ -330,20 +330,20 @@ pub enum Report {
     /// A report about fencing by gateways.
     Fencing(FencingReport),
     /// A server of the reporting host serves, after an outage that the log has or lacks.
-    Serves(ServerId, super::ServiceReport),
+    Serves { server: ServerId, report: super::ServiceReport },
     /// Whether the reporting host has the folder of this dataset's repository from another machine.
-    Mounted(String, bool),
+    Mounted { dataset: String, is_mounted: bool },
     /// The requests an hour that this hook of the reporting host names.
-    HookLimit(String, Option<u32>),
+    HookLimit { hook: String, requests_per_hour: Option<u32> },
     /// What the reporting host has learned of its server's calls.
-    CallBaseline(ServerId, Box<log_format::event::CallBaseline>),
+    CallBaseline { server: ServerId, baseline: Box<log_format::event::CallBaseline> },
     /// The calls of its server look like toll fraud.
     Fraud(ServerId),
     /// The settings that any event has set. The leader reads the log for them once.
     EarlierChoices(BTreeSet<Choice>),
     /// The public addresses of the reporting host's machine. Once after an upgrade, also the
     /// services of hosts that are in use, each after the address of its guest.
-    PublicAddresses(Vec<IpAddr>, Option<Vec<(IpAddr, std::net::SocketAddr)>>),
+    PublicAddresses { addresses: Vec<IpAddr>, services_in_use: Option<Vec<(IpAddr, std::net::SocketAddr)>> },
     /// The keys of the reporting host, and which of its tunnels it encrypts.
     Encryption(log_format::event::HostEncryption),
     /// The reporting host has made a test call by itself.
@@ -358,9 +358,9 @@ pub enum Report {
         call: log_format::event::TestCall,
     },
     /// How the reporting host's server writes numbers.
-    Dialling(ServerId, Box<log_format::event::Dialling>),
+    Dialling { server: ServerId, dialling: Box<log_format::event::Dialling> },
     /// The destinations that a burst of calls should close to its server.
-    TollStop(ServerId, Box<log_format::event::TollStop>),
+    TollStop { server: ServerId, stop: Box<log_format::event::TollStop> },
 }
 
 /// A setting whose value does not show whether it was chosen, since that may be the old default.
@@ -390,13 +390,13 @@ pub enum ComputeCommand {
         site: PoolSite,
     },
     /// Add a network.
-    AddNetwork(ServerNetwork, NetworkServices, NetworkPolicy),
+    AddNetwork { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy },
     /// Change the network with this name, and its policy.
-    ChangeNetwork(String, NetworkChange, PolicyChange),
+    ChangeNetwork { name: String, change: NetworkChange, policy: PolicyChange },
     /// Remove a network.
     RemoveNetwork(String),
     /// Make a virtual server with these options, and perhaps with SSH keys, variables or SIP accounts.
-    Create(NewServer, Vec<ServerOption>, Option<SealedSetup>),
+    Create { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
     /// Make a virtual server from another one, on the same host.
     Clone(NewClone),
     /// Make a virtual server from a backup or a recovery point, on the host that has it.
@@ -411,15 +411,15 @@ pub enum ComputeCommand {
         with_trunks: bool,
     },
     /// Change a virtual server, and set these options.
-    Change(ServerId, ServerChange, Vec<ServerOption>),
+    Change { server: ServerId, change: ServerChange, options: Vec<ServerOption> },
     /// Start a virtual server.
     Start(ServerId),
     /// Stop a virtual server, with this grace period in seconds or else its configured one.
-    Stop(ServerId, Option<u32>),
+    Stop { server: ServerId, grace_seconds: Option<u32> },
     /// Delete a virtual server and its recovery points. Its backups stay, and for some days its data.
     Delete(ServerId),
     /// Move a virtual server to this host; `None`: back to its previous host.
-    Move(ServerId, Option<HostId>),
+    Move { server: ServerId, to: Option<HostId> },
     /// Continue a virtual server on another host, from a recovery point there.
     Takeover {
         /// The virtual server.
@@ -434,7 +434,7 @@ pub enum ComputeCommand {
         reason: String,
     },
     /// Test-boot a server's newest recovery point on this host, without a network.
-    RestoreTestOnHost(ServerId, HostId),
+    RestoreTestOnHost { server: ServerId, host: HostId },
     /// Test-boot a backup or a recovery point, without a network.
     RestoreTest(RecoveryPointId),
     /// Remove a backup or a recovery point from every pool that has it.
@@ -452,58 +452,58 @@ pub enum ComputeCommand {
     /// Change which backups a dataset in a pool keeps, and whether it tests them.
     ChangeDataset(Dataset),
     /// Remove a dataset. The flag says whether its backups are removed too.
-    RemoveDataset(String, bool),
+    RemoveDataset { name: String, with_backups: bool },
     /// Give a server another address, on its card on that network's bridge or on a new card.
-    AddAddress(ServerId, NicRequest),
+    AddAddress { server: ServerId, request: NicRequest },
     /// Remove an address from a server. A card is removed with its last address.
-    RemoveAddress(ServerId, IpAddr),
+    RemoveAddress { server: ServerId, address: IpAddr },
     /// Replace one of a server's addresses.
-    ChangeAddress(ServerId, IpAddr, NicRequest),
+    ChangeAddress { server: ServerId, address: IpAddr, request: NicRequest },
     /// Record that the caller enters a virtual server, if the caller may.
-    Enter(ServerId, GuestAccess),
+    Enter { server: ServerId, access: GuestAccess },
     /// Stop a virtual server and start it again.
     Restart(ServerId),
     /// Take a snapshot of a virtual server, and keep it under this label.
-    Snapshot(ServerId, String),
+    Snapshot { server: ServerId, label: String },
     /// Remove a virtual server's snapshot with this label.
-    RemoveSnapshot(ServerId, String),
+    RemoveSnapshot { server: ServerId, label: String },
     /// Give the server of this snapshot, recovery point or backup the data that it had then.
     Rollback(RecoveryPointId),
     /// Add an image.
     AddImage(NewImage),
     /// Choose the partitions that may use the image with this name.
-    OfferImage(String, ImageOffer),
+    OfferImage { name: String, offer: ImageOffer },
     /// Remove the image with this name from the cluster and from all pools.
     RemoveImage(String),
     /// Set quotas of the partition with this name; `None`: the default.
-    SetQuotas(String, Vec<(Resource, Option<u64>)>),
+    SetQuotas { customer: String, quotas: Vec<(Resource, Option<u64>)> },
     /// Set the memory that a host's servers may have together, in percent of the host's own.
-    SetOverbooking(u32),
+    SetOverbooking { percent: u32 },
     /// Grow or remove a pool.
-    ChangePool(PoolRef, PoolChange),
+    ChangePool { pool: PoolRef, change: PoolChange },
     /// Interrupt a virtual server at a moment without a call, or after so many seconds.
-    WhenIdle(ServerId, IdleWork, u32),
+    WhenIdle { server: ServerId, work: IdleWork, idle_seconds: u32 },
     /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
     /// call, or after so many seconds.
-    Drain(HostId, u32),
+    Drain { host: HostId, idle_seconds: u32 },
     /// End the drain of a host, and move its servers back in the same way.
-    Undrain(HostId, u32),
+    Undrain { host: HostId, idle_seconds: u32 },
     /// A command about archives, adopted pools, repositories or sites.
     Remote(RemoteCommand),
     /// What a host has learnt from outside the cluster. Unlike a report, it can be refused.
     RemoteReport(RemoteReport),
     /// A command about the customer whose partition has this name.
-    Customer(String, CustomerCommand),
+    Customer { name: String, command: CustomerCommand },
     /// Choose the partitions that may put servers on a network of the provider.
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
-    MoveLive(ServerId, HostId),
+    MoveLive { server: ServerId, to: HostId },
     /// Move a server to this pool; with a deadline in seconds, at a moment without a call.
-    MoveToPool(ServerId, PoolRef, Option<u32>),
+    MoveToPool { server: ServerId, to: PoolRef, idle_seconds: Option<u32> },
     /// Let the days and months of usage follow the time zone with this name.
     SetBillingZone(String),
     /// Like `Create`, on the host that spreads the servers best.
-    CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
+    CreateAnywhere { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
     /// Change the cluster's defaults.
     SetDefaults(DefaultsChange),
     /// Copy a server now, with each of its replication jobs.
@@ -517,7 +517,7 @@ pub enum ComputeCommand {
     /// Chooses what toll fraud leads to at a customer.
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
-    ReadCalls(Vec<RecordedSystem>, bool),
+    ReadCalls { systems: Vec<RecordedSystem>, with_messages: bool },
     /// A command about the same work for many servers.
     Batch(BatchCommand),
     /// A command about certificates.
@@ -525,13 +525,13 @@ pub enum ComputeCommand {
     /// Delete a virtual server and erase its data at once, or erase that of a deleted one.
     Purge(ServerId),
     /// Bring a deleted server back, perhaps under a new name.
-    Undelete(ServerId, Option<String>),
+    Undelete { server: ServerId, new_name: Option<String> },
     /// Keep as data left behind the volume in this pool of a server that lives on another host.
-    LeaveBehind(PoolRef, ServerId),
+    LeaveBehind { pool: PoolRef, server: ServerId },
     /// Give a server no address that another machine on the network has.
     Probed(Box<Probed>),
     /// A command about the test calls of a server.
-    TestCall(ServerId, TestCallCommand),
+    TestCall { server: ServerId, command: TestCallCommand },
     /// Sets the home country of the cluster or of a customer.
     SetHome(log_format::event::HomeCountrySet),
     /// Lets a server make all calls again, and takes the stopped destinations for usual.
@@ -543,14 +543,14 @@ impl ComputeCommand {
     pub fn create(new: NewServer, mut options: Vec<ServerOption>, setup: Option<SealedSetup>) -> Self {
         // A new server's filter is on unless it is named, even with the value of older servers.
         options.retain(|option| !option.is_default() || matches!(option, ServerOption::AddressFilter(_)));
-        Self::Create(new, options, setup)
+        Self::Create { server: new, options, setup }
     }
 
     /// Lets the cluster choose the host of the server that this command makes.
     #[must_use]
     pub fn anywhere(self) -> Self {
-        if let Self::Create(new, options, setup) = self {
-            Self::CreateAnywhere(new, options, setup)
+        if let Self::Create { server: new, options, setup } = self {
+            Self::CreateAnywhere { server: new, options, setup }
         } else {
             self
         }
@@ -558,7 +558,7 @@ impl ComputeCommand {
 
     /// Adds a network without name servers, NAT and policy.
     pub fn add_plain_network(network: ServerNetwork) -> Self {
-        Self::AddNetwork(network, NetworkServices::default(), NetworkPolicy::default())
+        Self::AddNetwork { network, services: NetworkServices::default(), policy: NetworkPolicy::default() }
     }
 
     /// Adds a schedule that runs from now on, with the default failover settings.
@@ -589,8 +589,8 @@ impl ComputeCommand {
         }
         matches!(
             self,
-            Self::Create(..)
-                | Self::CreateAnywhere(..)
+            Self::Create { .. }
+                | Self::CreateAnywhere { .. }
                 | Self::Clone(_)
                 | Self::Remote(
                     RemoteCommand::ImportCopy(_) | RemoteCommand::KeepSettings(Trusted::Import(_))

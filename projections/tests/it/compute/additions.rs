@@ -74,7 +74,7 @@ impl Cluster {
                 let id = PairingId::new([number; 16]);
                 let address = format!("192.0.2.{number}:7443");
                 let pairing = Pairing { id, key: sealed(), pin: [number; 32], address };
-                self.ask_remote(RemoteCommand::AddSite(name, pairing)).unwrap();
+                self.ask_remote(RemoteCommand::AddSite { name, pairing }).unwrap();
             }
             _ => {
                 let destination = prng.pick(targets.as_slice());

@@ -15,7 +15,7 @@ fn within(network: &str) -> NicRequest {
 }
 
 fn limit(server: ServerId, hundredths: u32) -> ComputeCommand {
-    ComputeCommand::Change(server, ServerChange::default(), vec![ServerOption::Cpus(Cpus(hundredths))])
+    ComputeCommand::Change { server, change: ServerChange::default(), options: vec![ServerOption::Cpus(Cpus(hundredths))] }
 }
 
 impl Cluster {
@@ -25,7 +25,7 @@ impl Cluster {
         let wan = ServerNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
         for network in [wan, network("lan6", "2001:db8::/64", SYSTEM)] {
             cluster.grant(ComputeCommand::add_plain_network(network.clone()));
-            cluster.grant(ComputeCommand::AddAddress(cluster.pbx, within(&network.name)));
+            cluster.grant(ComputeCommand::AddAddress { server: cluster.pbx, request: within(&network.name) });
         }
         cluster
     }
@@ -61,7 +61,7 @@ fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
     cluster.replicate();
     cluster.complete(cluster.takeover(false));
     assert_eq!((&cluster.server("pbx").profile, cluster.server("pbx").place.host), (&before, TWO));
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) });
     assert_eq!((&cluster.server("pbx").profile, cluster.server("pbx").place.host), (&before, THREE));
 
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
@@ -121,23 +121,23 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     let before = macs(&cluster);
     let to = |address| NicRequest { address: Some(ip(address)), ..NicRequest::default() };
     cluster.grant(set_decoys_in_lan());
-    cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.2"), to("10.1.0.9")));
+    cluster.grant(ComputeCommand::ChangeAddress { server: pbx, address: ip("10.1.0.2"), request: to("10.1.0.9") });
     assert_eq!(cluster.nics("pbx"), "eth0 10.1.0.9 2001:db8::2, eth1 10.2.0.2");
     assert!(cluster.is_named("10.1.0.9") && !cluster.is_named("10.1.0.2"));
     let is_decoy = |address| cluster.state().decoys(&[]).iter().any(|range| range.contains(&ip(address)));
     assert_eq!(["10.1.0.2", "10.1.0.9", "10.1.0.3"].map(is_decoy), [false, false, true]);
-    assert_eq!(cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), to("10.1.0.9"))), []);
+    assert_eq!(cluster.grant(ComputeCommand::ChangeAddress { server: pbx, address: ip("10.1.0.9"), request: to("10.1.0.9") }), []);
 
     let lab = ServerNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
     cluster.grant(ComputeCommand::add_plain_network(lab));
-    cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.2.0.2"), within("lab")));
+    cluster.grant(ComputeCommand::ChangeAddress { server: pbx, address: ip("10.2.0.2"), request: within("lab") });
     assert_eq!(
         (cluster.nics("pbx").as_str(), macs(&cluster)),
         ("eth0 10.1.0.9 2001:db8::2, eth1 10.3.0.2", before)
     );
-    cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), within("wan")));
+    cluster.grant(ComputeCommand::ChangeAddress { server: pbx, address: ip("10.1.0.9"), request: within("wan") });
     assert_eq!(cluster.nics("pbx"), "eth0 2001:db8::2, eth1 10.3.0.2, eth2 10.2.0.3");
-    cluster.grant(ComputeCommand::RemoveAddress(pbx, ip("2001:db8::2")));
+    cluster.grant(ComputeCommand::RemoveAddress { server: pbx, address: ip("2001:db8::2") });
     cluster.complete(clone_of(pbx, "clone"));
     assert_eq!(cluster.nics("clone"), "eth1 10.3.0.3, eth2 10.2.0.4", "the guest knows its cards by name");
 }
@@ -148,19 +148,19 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     let pbx = cluster.pbx;
     let second = cluster.server("pbx").profile.nics[1].mac;
     let add = |address| {
-        ComputeCommand::AddAddress(pbx, NicRequest { address: Some(ip(address)), ..NicRequest::default() })
+        ComputeCommand::AddAddress { server: pbx, request: NicRequest { address: Some(ip(address)), ..NicRequest::default() } }
     };
     cluster.refuse(add("10.2.0.2"), "address_in_use", "pbx");
     cluster.refuse(add("10.9.0.2"), "invalid_value", "in no network");
-    cluster.refuse(ComputeCommand::RemoveAddress(pbx, ip("10.1.0.7")), "invalid_value", "no address of pbx");
+    cluster.refuse(ComputeCommand::RemoveAddress { server: pbx, address: ip("10.1.0.7") }, "invalid_value", "no address of pbx");
     cluster.refuse(
-        ComputeCommand::AddAddress(pbx, NicRequest { mac: Some(mac(1)), ..within("wan") }),
+        ComputeCommand::AddAddress { server: pbx, request: NicRequest { mac: Some(mac(1)), ..within("wan") } },
         "invalid_value",
         "eth1",
     );
     cluster.refuse(set_mac(pbx, second), "invalid_value", "another interface");
     cluster.refuse(ComputeCommand::RemoveNetwork("wan".to_owned()), "still_in_use", "wan");
-    cluster.grant(ComputeCommand::Move(pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: pbx, to: Some(TWO) });
     cluster.refuse(add("10.2.0.9"), "vps_busy", "move");
     cluster.work_until(None);
     for number in 2..ServerSpec::MAX_NICS + 1 {
@@ -169,10 +169,10 @@ fn an_address_that_a_server_cannot_have_is_refused() {
             bridge: name.clone(),
             ..network(&name, &format!("10.{number}0.0.0/24"), SYSTEM)
         }));
-        let added = cluster.ask(ComputeCommand::AddAddress(pbx, within(&name)));
+        let added = cluster.ask(ComputeCommand::AddAddress { server: pbx, request: within(&name) });
         assert_eq!(added.is_ok(), number < ServerSpec::MAX_NICS, "{added:?}");
     }
-    while cluster.ask(ComputeCommand::AddAddress(pbx, within("lan"))).is_ok() {}
+    while cluster.ask(ComputeCommand::AddAddress { server: pbx, request: within("lan") }).is_ok() {}
     assert_eq!(cluster.server("pbx").profile.addresses().count(), ServerSpec::MAX_ADDRESSES);
 }
 
@@ -182,11 +182,7 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     let running = |cluster: &Cluster| Condition::Running(Some(cluster.nic("pbx").mac));
     cluster.observe("pbx", running(&cluster));
     assert_eq!(cluster.request(), None);
-    cluster.grant(ComputeCommand::Change(
-        cluster.pbx,
-        ServerChange { mac: Some(mac(1)), is_live: true, ..ServerChange::default() },
-        Vec::new(),
-    ));
+    cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { mac: Some(mac(1)), is_live: true, ..ServerChange::default() }, options: Vec::new() });
     cluster.grant(limit(cluster.pbx, 50));
     cluster.observe("pbx", Condition::Failed(Problem::new(ProblemCode::Missing, "an older service")));
     let Some(EngineRequest::Reconfigure(_, config)) = cluster.request() else { panic!() };
@@ -220,7 +216,7 @@ fn the_disk_of_a_machine_only_grows_and_a_container_has_no_firmware() {
         kind: StoreKind::Qcow2,
         ..machines.pools[0].clone()
     });
-    cluster.report(ONE, Report::Capabilities(Some(machines), 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: Some(machines), lease_seconds: 20 });
     let source = Source::Image("/srv/pbx.ova".to_owned());
     let machine = cluster.create(NewServer {
         engine: Some(EngineKind::Qemu),

@@ -35,10 +35,10 @@ fn with_each_task() -> impl Iterator<Item = (Cluster, TaskId)> {
     let commands: [fn(ServerId) -> ComputeCommand; 6] = [
         ComputeCommand::Replicate,
         ComputeCommand::Restart,
-        |server| ComputeCommand::Snapshot(server, "before".to_owned()),
+        |server| ComputeCommand::Snapshot { server, label: "before".to_owned() },
         |server| clone_of(server, "twin"),
-        |server| ComputeCommand::WhenIdle(server, IdleWork::Stop(None), 600),
-        |server| ComputeCommand::WhenIdle(server, IdleWork::Move(Some(TWO)), 600),
+        |server| ComputeCommand::WhenIdle { server, work: IdleWork::Stop(None), idle_seconds: 600 },
+        |server| ComputeCommand::WhenIdle { server, work: IdleWork::Move(Some(TWO)), idle_seconds: 600 },
     ];
     commands.into_iter().map(|command| {
         let mut cluster = running();
@@ -76,7 +76,7 @@ fn a_task_ends_when_the_failover_is_certain_and_leaves_its_epoch_and_volume_alon
 #[test]
 fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
     let mut cluster = running();
-    cluster.grant(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Move(Some(TWO)), 1));
+    cluster.grant(ComputeCommand::WhenIdle { server: cluster.pbx, work: IdleWork::Move(Some(TWO)), idle_seconds: 1 });
     cluster.work_until(Some(Step::AwaitIdle));
     let task = cluster.task().id;
     cluster.suspect_its_host();
@@ -137,7 +137,7 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
 fn a_step_is_repeated_that_was_sent_in_the_epoch_before_the_failover() {
     for (has_failover, outcome) in [(true, None), (false, Some("failed"))] {
         let mut cluster = running();
-        cluster.grant(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+        cluster.grant(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
         let task = cluster.task().id;
         if has_failover {
             cluster.suspect_its_host();

@@ -71,7 +71,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     let restore =
         |nic| ComputeCommand::Restore { with_trunks: false, point, name: Some("copy".to_owned()), nic };
     for command in [
-        ComputeCommand::Move(cluster.pbx, Some(TWO)),
+        ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) },
         cluster.takeover(false),
         create(NewServer { host: Some(TWO), ..new("other") }),
         restore(Some(NicRequest::default())),
@@ -80,7 +80,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     }
     assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
-    cluster.complete(ComputeCommand::RestoreTestOnHost(cluster.pbx, TWO));
+    cluster.complete(ComputeCommand::RestoreTestOnHost { server: cluster.pbx, host: TWO });
     cluster.see(&[Other, Own, Other]);
     cluster.refuse(cluster.takeover(false), "bridge_missing", "that Palisade made");
     cluster.see(&[Other; 3]);

@@ -34,11 +34,11 @@ fn a_server_that_cannot_fit_is_refused_with_the_figures() {
     cluster.create(sized("b", 8, Some(TWO)));
     cluster.refuse(create(sized("c", 1, Some(TWO))), "no_capacity", "others have 16 GiB");
     cluster.refuse(clone_of(server, "c"), "no_capacity", "0 B are left");
-    cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(TWO)), "no_capacity", "512 MiB of memory");
+    cluster.refuse(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) }, "no_capacity", "512 MiB of memory");
     cluster.refuse(set_memory(cluster.pbx, 9 * GIB), "no_capacity", "9 GiB of memory");
     cluster.refuse(set_option(server, ServerOption::Disk(101 * GIB)), "no_capacity", "holds 100 GiB");
 
-    cluster.grant(ComputeCommand::SetOverbooking(300));
+    cluster.grant(ComputeCommand::SetOverbooking { percent: 300 });
     cluster.complete(clone_of(server, "c"));
 }
 
@@ -47,7 +47,7 @@ fn a_takeover_goes_on_although_its_host_is_booked_out() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.measure(TWO, 1, 50);
-    cluster.grant(ComputeCommand::SetOverbooking(10));
+    cluster.grant(ComputeCommand::SetOverbooking { percent: 10 });
     cluster.complete(cluster.takeover(false));
     assert_eq!(cluster.server("pbx").place.host, TWO);
 }
@@ -83,7 +83,7 @@ fn a_limit_for_io_is_refused_where_it_would_not_hold() {
     let mut cluster = Cluster::new();
     let mut on_zfs = capabilities();
     on_zfs.pools[0].kind = StoreKind::Zfs;
-    cluster.report(ONE, Report::Capabilities(Some(on_zfs), 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: Some(on_zfs), lease_seconds: 20 });
     cluster.refuse(set_option(cluster.pbx, ServerOption::Io(5)), "invalid_value", "cannot be kept on ZFS");
 }
 
@@ -98,10 +98,10 @@ fn the_mac_address_of_a_host_or_a_router_is_taken() {
 fn only_an_empty_pool_is_removed_and_nothing_goes_there_meanwhile() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    let remove = |host| ComputeCommand::ChangePool(main_pool(host), PoolChange::Remove);
+    let remove = |host| ComputeCommand::ChangePool { pool: main_pool(host), change: PoolChange::Remove };
     cluster.refuse(remove(ONE), "still_in_use", "virtual servers");
     cluster.refuse(remove(TWO), "still_in_use", "recovery points");
-    cluster.complete(ComputeCommand::ChangePool(main_pool(ONE), PoolChange::Grow(200 * GIB)));
+    cluster.complete(ComputeCommand::ChangePool { pool: main_pool(ONE), change: PoolChange::Grow(200 * GIB) });
     cluster.grant(remove(THREE));
     cluster.refuse(create(sized("a", 1, Some(THREE))), "host_not_ready", "no pool");
 }

@@ -16,7 +16,7 @@ fn account(directory: &str) -> ComputeCommand {
 }
 
 fn add(name: &str, server: Option<ServerId>) -> ComputeCommand {
-    ComputeCommand::Certificate(CertificateCommand::Add(name.to_owned(), server))
+    ComputeCommand::Certificate(CertificateCommand::Add { name: name.to_owned(), server })
 }
 
 impl Cluster {

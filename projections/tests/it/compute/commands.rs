@@ -34,14 +34,14 @@ fn reports() -> Vec<Report> {
         [RoutineResult::Unchanged, RoutineResult::Changed, RoutineResult::Copied(7), RoutineResult::Failed];
     let leftover = Leftover { place: main_pool(TWO), server: SERVER, remains: LeftoverKind::Snapshot(POINT) };
     vec![
-        Report::Capabilities(Some(capabilities()), 20),
+        Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 },
         Report::Condition { server: SERVER, generation: 3, condition: Condition::Running(Some(mac(9))) },
         Report::Step { task: TASK, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
         Report::Cleared { leftover: leftover.clone(), is_kept: true },
         Report::Due,
         Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
         Report::Lost { server: SERVER, pool: text("main"), points: vec![POINT] },
-        Report::Measured(SERVER, POINT, 1 << 30),
+        Report::Measured { server: SERVER, point: POINT, bytes: 1 << 30 },
         Report::Capacity(Capacity {
             memory_bytes: 1 << 30,
             processors: 2,
@@ -49,12 +49,9 @@ fn reports() -> Vec<Report> {
             taken_macs: vec![mac(9)],
         }),
         Report::Filtered(vec![(SERVER, vec![Filtered::DhcpAnswer])]),
-        Report::SipAnswered(SERVER, 5_060),
-        Report::Silent(SERVER, Timestamp::from_seconds(1)),
-        Report::LeasePolicy(
-            Timestamp::from_seconds(1),
-            LeasePolicy { seconds: 15, unplugs: true, absence: Some(LeaseAbsence::Stopped(3_600)) },
-        ),
+        Report::SipAnswered { server: SERVER, port: 5_060 },
+        Report::Silent { server: SERVER, since: Timestamp::from_seconds(1) },
+        Report::LeasePolicy { replaces_since: Timestamp::from_seconds(1), policy: LeasePolicy { seconds: 15, unplugs: true, absence: Some(LeaseAbsence::Stopped(3_600)) } },
         Report::Waive(vec![SERVER]),
         Report::Leased(vec![(SERVER, Timestamp::from_seconds(1))]),
         Report::Lapsed(TASK),
@@ -70,34 +67,31 @@ fn reports() -> Vec<Report> {
                 usage: Usage { running_millis: 1, sent_bytes: 2, most_calls: Some(3), ..Usage::default() },
             }],
         }),
-        Report::VolumeSize(SERVER, 1 << 30),
+        Report::VolumeSize { server: SERVER, bytes: 1 << 30 },
         Report::Fault(FaultObserved { host: TWO, fault: HostFault::Uplink(text("lan")), seconds: Some(0) }),
-        Report::PhonesBack(
-            TaskId::new([7; 16]),
-            PhonesBack {
+        Report::PhonesBack { task: TaskId::new([7; 16]), phones: PhonesBack {
                 phones: 4,
                 back: 2,
                 unheard: 1,
                 offices: vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 1 }],
-            },
-        ),
+            } },
         Report::FirstDefaults,
         Report::Routines(results.map(|result| (SERVER, RunId::new([4; 16]), result)).into()),
         Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
         Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, generation: 7, problem: None }),
         Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
-        Report::Serves(SERVER, service()),
-        Report::Mounted(text("vault"), true),
-        Report::HookLimit(text("switch"), Some(50)),
-        Report::CallBaseline(SERVER, Box::default()),
+        Report::Serves { server: SERVER, report: service() },
+        Report::Mounted { dataset: text("vault"), is_mounted: true },
+        Report::HookLimit { hook: text("switch"), requests_per_hour: Some(50) },
+        Report::CallBaseline { server: SERVER, baseline: Box::default() },
         Report::Fraud(SERVER),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(SERVER)].into()),
-        Report::PublicAddresses(Vec::new(), None),
+        Report::PublicAddresses { addresses: Vec::new(), services_in_use: None },
         super::encryption::sending(TWO, Some(KeySlot::Odd)),
         failed_test_call(),
-        Report::Dialling(SERVER, Box::default()),
-        Report::TollStop(SERVER, Box::default()),
+        Report::Dialling { server: SERVER, dialling: Box::default() },
+        Report::TollStop { server: SERVER, stop: Box::default() },
     ]
 }
 
@@ -157,11 +151,11 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         create(new.clone()),
         ComputeCommand::Clone(new_clone()),
         ComputeCommand::Restore { with_trunks: false, point: POINT, name, nic: Some(nic()) },
-        ComputeCommand::Change(SERVER, change.clone(), Vec::new()),
+        ComputeCommand::Change { server: SERVER, change: change.clone(), options: Vec::new() },
         ComputeCommand::Start(SERVER),
-        ComputeCommand::Stop(SERVER, Some(5)),
+        ComputeCommand::Stop { server: SERVER, grace_seconds: Some(5) },
         ComputeCommand::Delete(SERVER),
-        ComputeCommand::Move(SERVER, Some(TWO)),
+        ComputeCommand::Move { server: SERVER, to: Some(TWO) },
         ComputeCommand::Takeover {
             server: SERVER,
             to: TWO,
@@ -169,7 +163,7 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
             is_forced: true,
             reason: text("fire"),
         },
-        ComputeCommand::RestoreTestOnHost(SERVER, TWO),
+        ComputeCommand::RestoreTestOnHost { server: SERVER, host: TWO },
         ComputeCommand::RestoreTest(POINT),
         ComputeCommand::RemovePoint(POINT),
         ComputeCommand::Cancel(TASK),
@@ -178,18 +172,18 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         ComputeCommand::RemoveSchedule(text("geo")),
         ComputeCommand::Run(text("geo")),
         dataset,
-        ComputeCommand::RemoveDataset(text("vault"), true),
+        ComputeCommand::RemoveDataset { name: text("vault"), with_backups: true },
         ComputeCommand::DefineSchedule(ScheduleDefinition {
             schedule: geo(2),
             is_new: true,
             awaits_start_time: true,
             failover: None,
         }),
-        ComputeCommand::Create(new, options.clone(), None),
-        ComputeCommand::Change(SERVER, change, options),
-        ComputeCommand::AddAddress(SERVER, nic()),
-        ComputeCommand::RemoveAddress(SERVER, address),
-        ComputeCommand::ChangeAddress(SERVER, address, nic()),
+        ComputeCommand::Create { server: new, options: options.clone(), setup: None },
+        ComputeCommand::Change { server: SERVER, change, options },
+        ComputeCommand::AddAddress { server: SERVER, request: nic() },
+        ComputeCommand::RemoveAddress { server: SERVER, address },
+        ComputeCommand::ChangeAddress { server: SERVER, address, request: nic() },
     ]
 }
 
@@ -205,7 +199,7 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
     let pool = Some(text("main"));
     let change = NetworkChange { has_decoys: None, name_servers: Some(name_servers), has_nat: Some(false) };
     vec![
-        ComputeCommand::Create(new_server(), vec![ServerOption::TimeZone(text("UTC"))], Some(setup)),
+        ComputeCommand::Create { server: new_server(), options: vec![ServerOption::TimeZone(text("UTC"))], setup: Some(setup) },
         ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: SERVER,
@@ -215,10 +209,10 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
             exclusion,
             is_on: false,
         }),
-        ComputeCommand::Enter(SERVER, GuestAccess::Shell { user: text("root") }),
+        ComputeCommand::Enter { server: SERVER, access: GuestAccess::Shell { user: text("root") } },
         ComputeCommand::Restart(SERVER),
-        ComputeCommand::Snapshot(SERVER, text("monday")),
-        ComputeCommand::RemoveSnapshot(SERVER, text("monday")),
+        ComputeCommand::Snapshot { server: SERVER, label: text("monday") },
+        ComputeCommand::RemoveSnapshot { server: SERVER, label: text("monday") },
         ComputeCommand::Rollback(POINT),
         ComputeCommand::AddImage(NewImage {
             name: text("pbx"),
@@ -227,10 +221,10 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
             pool,
             offer,
         }),
-        ComputeCommand::OfferImage(text("pbx"), ImageOffer::All),
+        ComputeCommand::OfferImage { name: text("pbx"), offer: ImageOffer::All },
         ComputeCommand::RemoveImage(text("pbx")),
-        ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM), services, Default::default()),
-        ComputeCommand::ChangeNetwork(text("lan"), change, Default::default()),
+        ComputeCommand::AddNetwork { network: network("lan", "10.1.0.0/24", SYSTEM), services, policy: Default::default() },
+        ComputeCommand::ChangeNetwork { name: text("lan"), change, policy: Default::default() },
     ]
 }
 
@@ -240,11 +234,11 @@ fn commands_about_neighbours() -> Vec<ComputeCommand> {
     let policy = NetworkPolicy { vlan: Some(20), give, open_to: vec![text("acme")], reaches_console: true };
     let change = PolicyChange { give: Some(give), open_to: Some(Vec::new()), reaches_console: Some(false) };
     vec![
-        ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM), Default::default(), policy),
-        ComputeCommand::ChangeNetwork(text("lan"), NetworkChange::default(), change),
-        ComputeCommand::SetQuotas(text("acme"), vec![(Resource::Servers, Some(3)), (Resource::Disk, None)]),
-        ComputeCommand::SetOverbooking(150),
-        ComputeCommand::ChangePool(PoolRef { host: TWO, pool: text("main") }, PoolChange::Grow(1 << 30)),
+        ComputeCommand::AddNetwork { network: network("lan", "10.1.0.0/24", SYSTEM), services: Default::default(), policy },
+        ComputeCommand::ChangeNetwork { name: text("lan"), change: NetworkChange::default(), policy: change },
+        ComputeCommand::SetQuotas { customer: text("acme"), quotas: vec![(Resource::Servers, Some(3)), (Resource::Disk, None)] },
+        ComputeCommand::SetOverbooking { percent: 150 },
+        ComputeCommand::ChangePool { pool: PoolRef { host: TWO, pool: text("main") }, change: PoolChange::Grow(1 << 30) },
     ]
 }
 
@@ -258,9 +252,9 @@ fn commands_about_failovers() -> Vec<ComputeCommand> {
             awaits_start_time: false,
             failover: Some(failover),
         }),
-        ComputeCommand::WhenIdle(SERVER, IdleWork::Move(Some(TWO)), 1_800),
-        ComputeCommand::Drain(TWO, 1_800),
-        ComputeCommand::Undrain(TWO, 1_800),
+        ComputeCommand::WhenIdle { server: SERVER, work: IdleWork::Move(Some(TWO)), idle_seconds: 1_800 },
+        ComputeCommand::Drain { host: TWO, idle_seconds: 1_800 },
+        ComputeCommand::Undrain { host: TWO, idle_seconds: 1_800 },
     ]
 }
 
@@ -315,19 +309,19 @@ fn remote_commands() -> Vec<RemoteCommand> {
         customer: Some(text("acme")),
     };
     vec![
-        RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
-        RemoteCommand::AdoptServer(main_pool(TWO), SERVER, Epoch::new(2), new),
-        RemoteCommand::AdoptPoints(main_pool(TWO), vec![found(1, 2, &spec)]),
-        RemoteCommand::AddRepository(dataset.clone(), repository.clone()),
-        RemoteCommand::ChangeRepository(dataset.clone(), repository.clone()),
+        RemoteCommand::AdoptPool { pool: main_pool(TWO), path: text("/srv/vps") },
+        RemoteCommand::AdoptServer { pool: main_pool(TWO), id: SERVER, epoch: Epoch::new(2), server: new },
+        RemoteCommand::AdoptPoints { pool: main_pool(TWO), points: vec![found(1, 2, &spec)] },
+        RemoteCommand::AddRepository { dataset: dataset.clone(), repository: repository.clone() },
+        RemoteCommand::ChangeRepository { dataset: dataset.clone(), repository: repository.clone() },
         RemoteCommand::Invite(invitation),
-        RemoteCommand::AddSite(site(), Pairing { id, key: sealed(), pin: [8; 32], address: text("a:1") }),
-        RemoteCommand::ChangeSource(site(), policy),
-        RemoteCommand::RemoveSite(site(), true),
-        RemoteCommand::MapNetwork(site(), text("lan"), Some(text("spare"))),
-        RemoteCommand::TakeOver(SERVER, Some(POINT)),
+        RemoteCommand::AddSite { name: site(), pairing: Pairing { id, key: sealed(), pin: [8; 32], address: text("a:1") } },
+        RemoteCommand::ChangeSource { name: site(), change: policy },
+        RemoteCommand::RemoveSite { name: site(), with_points: true },
+        RemoteCommand::MapNetwork { source: site(), network: text("lan"), local_network: Some(text("spare")) },
+        RemoteCommand::TakeOver { server: SERVER, point: Some(POINT) },
         RemoteCommand::FailBack(SERVER),
-        RemoteCommand::FailBackTo(SERVER, TWO),
+        RemoteCommand::FailBackTo { server: SERVER, host: TWO },
         RemoteCommand::ImportCopy(Box::new(import.clone())),
         RemoteCommand::RestoreInto(restore.clone()),
         RemoteCommand::KeepSettings(Trusted::Restore(restore)),
@@ -351,8 +345,8 @@ fn remote_reports() -> Vec<RemoteReport> {
     };
     let reported = ReportedServer { server: SERVER, state: SourceState::Stopped, settings: Some(settings) };
     vec![
-        RemoteReport::Found(text("vault"), vec![*copy.clone()]),
-        RemoteReport::Missing(text("vault"), vec![POINT]),
+        RemoteReport::Found { dataset: text("vault"), backups: vec![*copy.clone()] },
+        RemoteReport::Missing { dataset: text("vault"), backups: vec![POINT] },
         RemoteReport::StateBackedUp(text("vault")),
         RemoteReport::Paired { site: site(), secret_hash: [7; 32], pin: [8; 32] },
         RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },
@@ -361,14 +355,14 @@ fn remote_reports() -> Vec<RemoteReport> {
         RemoteReport::SnapshotWanted { site: site(), server: SERVER, point: POINT, is_last: true },
         RemoteReport::Failbacks { site: site(), open: vec![SERVER], done: vec![(SERVER, POINT)] },
         RemoteReport::SiteAnswered { site: site(), reported: vec![(SERVER, POINT)], taken_over: Ok(vec![SERVER]) },
-        RemoteReport::ServersReported(site(), vec![reported]),
-        RemoteReport::PowerAtSite(site(), vec![(SERVER, false)]),
+        RemoteReport::ServersReported { source: site(), servers: vec![reported] },
+        RemoteReport::PowerAtSite { site: site(), servers: vec![(SERVER, false)] },
         RemoteReport::Examined(RepositoryExamined {
             dataset: text("vault"),
             refuses_removal: true,
             integrity: Some(Integrity::Whole),
         }),
-        RemoteReport::BuiltOn(site(), SERVER, None),
+        RemoteReport::BuiltOn { source: site(), server: SERVER, base: None },
     ]
 }
 
@@ -379,7 +373,7 @@ fn customer_commands() -> Vec<ComputeCommand> {
     let commands = [
         CustomerCommand::Unblock(vec![[192, 0, 2, 1].into()]),
         CustomerCommand::List { list, networks: networks.clone(), seconds: Some(60), note: Text::new(b"a") },
-        CustomerCommand::Delist(list, networks),
+        CustomerCommand::Delist { list, networks },
         CustomerCommand::SetCountries(GeoProtection {
             is_on: true,
             policy: GeoPolicy::Deny,
@@ -392,9 +386,9 @@ fn customer_commands() -> Vec<ComputeCommand> {
         CustomerCommand::OfferNetwork(text("lan")),
         CustomerCommand::SetLimits(vec![ServerOption::Io(5)]),
         CustomerCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
-        CustomerCommand::Equip(true),
+        CustomerCommand::Equip { with_copies: true },
     ];
-    commands.map(|command| ComputeCommand::Customer(text("acme"), command)).into()
+    commands.map(|command| ComputeCommand::Customer { name: text("acme"), command }).into()
 }
 
 /// A command for each form between hosts, in the order of the forms.
@@ -409,7 +403,7 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::RemoteReport(remote_reports().remove(0)),
             customer_commands().remove(0),
             ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
-            ComputeCommand::MoveLive(SERVER, HostId::new(2)),
+            ComputeCommand::MoveLive { server: SERVER, to: HostId::new(2) },
             ComputeCommand::Clone(NewClone {
                 original: SERVER,
                 name: text("b"),
@@ -421,7 +415,7 @@ fn commands() -> Vec<ComputeCommand> {
             }),
             ComputeCommand::Restore { point: POINT, name: None, nic: None, with_trunks: true },
             ComputeCommand::SetBillingZone(text("UTC")),
-            ComputeCommand::CreateAnywhere(new("a"), Vec::new(), None),
+            ComputeCommand::CreateAnywhere { server: new("a"), options: Vec::new(), setup: None },
             ComputeCommand::SetDefaults(DefaultsChange {
                 restore_test_every: Some(ReplicationInterval::Off),
                 copy_every: Some(ReplicationInterval::Minutes(5)),
@@ -435,17 +429,13 @@ fn commands() -> Vec<ComputeCommand> {
                 message_days: Some(3),
                 ..Default::default()
             }),
-            ComputeCommand::ReadCalls(vec![projections::decide::RecordedSystem::Server(SERVER)], true),
-            ComputeCommand::MoveToPool(
-                SERVER,
-                PoolRef { host: HostId::new(2), pool: "shared".to_owned() },
-                Some(60),
-            ),
+            ComputeCommand::ReadCalls { systems: vec![projections::decide::RecordedSystem::Server(SERVER)], with_messages: true },
+            ComputeCommand::MoveToPool { server: SERVER, to: PoolRef { host: HostId::new(2), pool: "shared".to_owned() }, idle_seconds: Some(60) },
             move_batch(),
-            ComputeCommand::Certificate(CertificateCommand::Add("a.b".to_owned(), Some(SERVER))),
+            ComputeCommand::Certificate(CertificateCommand::Add { name: "a.b".to_owned(), server: Some(SERVER) }),
             ComputeCommand::Purge(SERVER),
-            ComputeCommand::Undelete(SERVER, Some(text("b"))),
-            ComputeCommand::LeaveBehind(PoolRef { host: HostId::new(2), pool: text("main") }, SERVER),
+            ComputeCommand::Undelete { server: SERVER, new_name: Some(text("b")) },
+            ComputeCommand::LeaveBehind { pool: PoolRef { host: HostId::new(2), pool: text("main") }, server: SERVER },
             ComputeCommand::SetTollFraudSettings(Default::default()),
             ComputeCommand::Probed(Box::new(Probed {
                 claim: AddressClaim::Undelete(SERVER, None),
@@ -457,7 +447,7 @@ fn commands() -> Vec<ComputeCommand> {
                 retention: last(2),
                 tests_each_backup: true,
             }),
-            ComputeCommand::TestCall(SERVER, TestCallCommand::Set(test_calls::account("199", "600"))),
+            ComputeCommand::TestCall { server: SERVER, command: TestCallCommand::Set(test_calls::account("199", "600")) },
             ComputeCommand::SetHome(Default::default()),
             ComputeCommand::AllowTollCalls(SERVER),
         ],
@@ -467,7 +457,7 @@ fn commands() -> Vec<ComputeCommand> {
 
 fn move_batch() -> ComputeCommand {
     let work = BatchWork { action: BatchAction::Move, to: Some(TWO), idle_seconds: Some(60) };
-    ComputeCommand::Batch(BatchCommand::Order(work, vec![SERVER]))
+    ComputeCommand::Batch(BatchCommand::Order { work, servers: vec![SERVER] })
 }
 
 fn further_routing_commands() -> [ComputeCommand; 6] {
@@ -477,13 +467,13 @@ fn further_routing_commands() -> [ComputeCommand; 6] {
         closes_others: Some(true),
         ..Default::default()
     };
-    let remove = RoutingCommand::RemoveForward(SERVER, Protocol::Tcp, PortRange::single(5070));
+    let remove = RoutingCommand::RemoveForward { server: SERVER, protocol: Protocol::Tcp, ports: PortRange::single(5070) };
     [
         routing::span("lan", true),
         routing::forward(SERVER, (5070, 5070), 5060, None),
         ComputeCommand::Routing(remove),
-        ComputeCommand::Routing(RoutingCommand::MoveForwards(SERVER, Some(routing::PUBLIC))),
-        ComputeCommand::Routing(RoutingCommand::ChangePorts(SERVER, ports)),
+        ComputeCommand::Routing(RoutingCommand::MoveForwards { server: SERVER, address: Some(routing::PUBLIC) }),
+        ComputeCommand::Routing(RoutingCommand::ChangePorts { server: SERVER, change: ports }),
         ComputeCommand::Routing(RoutingCommand::SetEncryption {
             encrypt: Some(Encrypt::Always),
             rotates: true,
@@ -505,9 +495,9 @@ fn fencing_commands() -> impl Iterator<Item = ComputeCommand> {
         FencingReport::Asked(vec![(SERVER, TWO, Some(false))]),
         FencingReport::RanAlone { server: SERVER, pool: text("main"), holder: ONE },
     ];
-    let choice = ComputeCommand::Routing(RoutingCommand::SetFence(text("lan"), NetworkFence::Gateway));
+    let choice = ComputeCommand::Routing(RoutingCommand::SetFence { network: text("lan"), fence: NetworkFence::Gateway });
     let reach =
-        ComputeCommand::Routing(RoutingCommand::SetReach(text("lan"), vec!["hosts".parse().unwrap()]));
+        ComputeCommand::Routing(RoutingCommand::SetReach { network: text("lan"), rules: vec!["hosts".parse().unwrap()] });
     reports.into_iter().map(|report| ComputeCommand::Report(Report::Fencing(report))).chain([choice, reach])
 }
 
@@ -521,7 +511,7 @@ fn no_command_changes_its_bytes() {
         String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")))
     };
     let waits =
-        [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle(SERVER, work, 60));
+        [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle { server: SERVER, work, idle_seconds: 60 });
     let reports = reports().into_iter().map(ComputeCommand::Report);
     let remote = remote_commands().into_iter().skip(1).map(ComputeCommand::Remote);
     let learnt = remote_reports().into_iter().skip(1).map(ComputeCommand::RemoteReport);
@@ -532,7 +522,7 @@ fn no_command_changes_its_bytes() {
         .chain(learnt)
         .chain(further_routing_commands())
         .chain(fencing_commands())
-        .chain([ComputeCommand::TestCall(SERVER, TestCallCommand::Record(test_calls::WORKS))])
+        .chain([ComputeCommand::TestCall { server: SERVER, command: TestCallCommand::Record(test_calls::WORKS) }])
         .chain(
             [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![SERVER])]
                 .map(ComputeCommand::Batch),

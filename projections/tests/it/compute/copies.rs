@@ -247,7 +247,7 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     let times: Vec<_> =
         cluster.state().points().map(|point| point.taken_at.to_string()[8..13].to_owned()).collect();
     assert_eq!(times, ["04T16", "05T16", "06T08", "06T16"]);
-    let remove = |with_backups| ComputeCommand::RemoveDataset("vault".to_owned(), with_backups);
+    let remove = |with_backups| ComputeCommand::RemoveDataset { name: "vault".to_owned(), with_backups };
     cluster.refuse(remove(true), "still_in_use", "backup jobs");
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     cluster.refuse(remove(false), "still_in_use", "--with-backups");
@@ -274,11 +274,7 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
     for (exclusion, expected) in [(Never, [1, 2]), (Next, [0, 1]), (Always, [0, 0])] {
         let mut cluster = Cluster::new();
         backups(last(5), false).into_iter().for_each(|command| drop(cluster.grant(command)));
-        cluster.grant(ComputeCommand::Change(
-            cluster.pbx,
-            ServerChange { exclusion: Some(exclusion), ..ServerChange::default() },
-            Vec::new(),
-        ));
+        cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { exclusion: Some(exclusion), ..ServerChange::default() }, options: Vec::new() });
         cluster.replicate();
         assert_eq!(cluster.points(TWO).len(), 1);
         for count in expected {

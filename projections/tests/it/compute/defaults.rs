@@ -149,7 +149,7 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
             cluster.start_due();
             expect_changes_for(&mut cluster, ONE);
         }
-        cluster.grant(ComputeCommand::Move(cluster.pbx, None));
+        cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: None });
         expect_changes_for(&mut cluster, ONE);
         cluster.clean(TWO);
         cluster.observe("pbx", Condition::Running(None));
@@ -205,7 +205,7 @@ fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
         cluster.state().points().any(|point| point.purpose == SnapshotPurpose::Backup("vault".to_owned()))
     );
     cluster.refuse(
-        ComputeCommand::RemoveDataset("vault".to_owned(), true),
+        ComputeCommand::RemoveDataset { name: "vault".to_owned(), with_backups: true },
         "still_in_use",
         "defaults name vault",
     );

@@ -90,7 +90,7 @@ fn a_host_gets_its_first_server_of_a_tunnelled_network_only_once_its_tunnel_is_e
     cluster.see(&[BridgeState::Missing; 3]);
     cluster.grant(span("lan", true));
     cluster.report(TWO, sending(ONE, None));
-    let move_to_two = ComputeCommand::Move(cluster.pbx, Some(TWO));
+    let move_to_two = ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) };
     cluster.refuse(move_to_two.clone(), "cannot_encrypt", "would travel in clear text");
     cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
     cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));

@@ -17,7 +17,7 @@ fn certified(engine: EngineKind) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     let mut capabilities = capabilities();
     capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
-    cluster.report(ONE, Report::Capabilities(Some(capabilities), 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 });
     for customer in ["alpha", "bravo"] {
         cluster.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
     }
@@ -26,7 +26,7 @@ fn certified(engine: EngineKind) -> (Cluster, ServerId) {
         EngineKind::Lxc => new("phones"),
         EngineKind::Qemu => NewServer { engine: Some(engine), may_emulate: true, source, ..new("phones") },
     });
-    tell(cluster.certify(), CertificateCommand::Add(NAME.to_owned(), Some(server)));
+    tell(cluster.certify(), CertificateCommand::Add { name: NAME.to_owned(), server: Some(server) });
     issue(&mut cluster, "first");
     install(&mut cluster, "first", None);
     (cluster, server)
@@ -73,7 +73,7 @@ fn days_to_order(cluster: &Cluster) -> u64 {
 }
 
 fn give(cluster: &mut Cluster, server: ServerId, customer: &str) {
-    cluster.grant(ComputeCommand::Customer(customer.to_owned(), CustomerCommand::TakeServer(server)));
+    cluster.grant(ComputeCommand::Customer { name: customer.to_owned(), command: CustomerCommand::TakeServer(server) });
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_name_that_the_new_owner_does_not_get_is_revoked_at_once_also_if_it_was_remo
 #[test]
 fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days() {
     let (mut cluster, container) = certified(EngineKind::Lxc);
-    cluster.grant(ComputeCommand::Enter(container, GuestAccess::Export(None)));
+    cluster.grant(ComputeCommand::Enter { server: container, access: GuestAccess::Export(None) });
     cluster.complete(clone_of(container, "copy"));
     assert_eq!(days_to_order(&cluster), 60);
 
@@ -122,6 +122,6 @@ fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
     assert_eq!(to_revoke(&cluster), ["first"]);
-    cluster.grant(ComputeCommand::Enter(machine, GuestAccess::Export(None)));
+    cluster.grant(ComputeCommand::Enter { server: machine, access: GuestAccess::Export(None) });
     assert_eq!(days_to_order(&cluster), 3);
 }

@@ -46,7 +46,7 @@ fn only_a_server_that_is_on_and_has_an_automatic_job_fails_over() {
     for (mode, is_on) in [(Manual, true), (Forced, true), (Automatic, false)] {
         let mut cluster = Cluster::protected(mode);
         if !is_on {
-            cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+            cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
         }
         cluster.lose(ONE);
         assert_eq!(cluster.failover("pbx"), None, "{mode:?}");
@@ -76,7 +76,7 @@ fn a_server_that_is_on_its_way_books_the_memory_of_its_target() {
     let mut cluster = Cluster::protected(Automatic);
     let big = cluster.create(sized("big", 4, Some(ONE)));
     cluster.run("geo");
-    cluster.grant(ComputeCommand::SetOverbooking(100));
+    cluster.grant(ComputeCommand::SetOverbooking { percent: 100 });
     cluster.measure(TWO, 4, 50);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
@@ -90,7 +90,7 @@ fn a_server_that_is_on_its_way_books_the_memory_of_its_target() {
 fn a_target_that_is_full_drained_or_has_just_failed_gives_way_to_one_with_an_older_point() {
     let obstacles: [fn(&mut Cluster); 3] = [
         |cluster| drop(cluster.measure(THREE, 8, 1)),
-        |cluster| drop(cluster.grant(ComputeCommand::Drain(THREE, 60))),
+        |cluster| drop(cluster.grant(ComputeCommand::Drain { host: THREE, idle_seconds: 60 })),
         |cluster| {
             cluster.report(THREE, Report::FailOver(cluster.pbx));
             cluster.answer(trouble(ProblemCode::NoSpace));
@@ -133,7 +133,7 @@ fn a_server_without_a_point_on_a_working_host_has_no_target() {
     cluster.create(new("uncopied"));
     cluster.lose(ONE);
     assert_eq!(cluster.failover("uncopied"), Some(Err(FailoverHold::NoTarget)));
-    cluster.report(TWO, Report::Capabilities(None, 20));
+    cluster.report(TWO, Report::Capabilities { capabilities: None, lease_seconds: 20 });
     cluster.expect_hold(FailoverHold::NoTarget);
 }
 
@@ -157,7 +157,7 @@ fn a_move_by_a_person_clears_the_count_of_failovers() {
     for _ in 0..=MAX_FAILOVERS_AN_HOUR {
         cluster.fail_over();
         cluster.revive(ONE);
-        cluster.complete(ComputeCommand::Move(cluster.pbx, None));
+        cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: None });
         cluster.clean(TWO);
         cluster.finish_runs();
     }

@@ -159,10 +159,10 @@ fn no_server_goes_to_a_host_that_could_not_serve_it() {
         (pool, "cannot write"),
     ] {
         cluster.note_fault(TWO, fault.clone(), true);
-        cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(TWO)), "host_not_ready", words);
+        cluster.refuse(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) }, "host_not_ready", words);
         cluster.note_fault(TWO, fault, false);
     }
     let forged = FaultObserved { host: TWO, fault: uplink(), seconds: Some(0) };
     assert_eq!(cluster.report(THREE, Report::Fault(forged)), [], "only a host sees its own uplink");
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
 }

@@ -64,7 +64,7 @@ fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stal
     cluster.fail_over();
     cluster.revive(ONE);
     cluster.finish_runs();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, None));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: None });
     let common = cluster.task().last_point();
     cluster.clean(TWO);
     assert_eq!(cluster.start_copy(), (TWO, Some(common)));
@@ -89,7 +89,7 @@ fn a_failed_copy_to_the_former_host_keeps_the_stand_in_and_waits_for_the_next_ru
 #[test]
 fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.clean(ONE);
     cluster.finish_runs();
     cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
@@ -125,7 +125,7 @@ fn with_two_hosts_the_server_is_shown_as_unprotected_until_the_other_returns() {
 fn a_paused_job_follows_only_when_it_is_run() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     assert_eq!(
         (cluster.due(), cluster.exposure("pbx")),
         (vec![], None),

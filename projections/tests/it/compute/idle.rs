@@ -8,7 +8,7 @@ impl Cluster {
     /// Lets `pbx` run, and brings this work to its wait, with a deadline of ten minutes.
     fn wait_for_idle(&mut self, work: IdleWork) {
         self.observe("pbx", Condition::Running(None));
-        self.grant(ComputeCommand::WhenIdle(self.pbx, work, 600));
+        self.grant(ComputeCommand::WhenIdle { server: self.pbx, work, idle_seconds: 600 });
         self.work_until(Some(Step::AwaitIdle));
     }
 
@@ -89,11 +89,11 @@ fn a_cancelled_wait_leaves_the_server_as_it_was() {
 #[test]
 fn a_server_that_does_not_run_is_not_waited_for() {
     let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
     assert!(matches!(cluster.actions(ONE)[0], Action::Report(Report::Step { step: Step::AwaitIdle, .. })));
 
     let mut cluster = Cluster::new();
-    let events = cluster.grant(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Stop(None), 600));
+    let events = cluster.grant(ComputeCommand::WhenIdle { server: cluster.pbx, work: IdleWork::Stop(None), idle_seconds: 600 });
     assert_eq!(Vec::from_iter(events.iter().map(Event::kind)), [Kind::ServerPowerSet]);
 }
 
@@ -101,10 +101,10 @@ fn a_server_that_does_not_run_is_not_waited_for() {
 fn a_second_wait_for_the_same_server_and_a_bad_deadline_are_refused() {
     for (first, second) in ALL_WORK.into_iter().flat_map(|first| ALL_WORK.map(|second| (first, second))) {
         let mut cluster = Cluster::awaiting(first);
-        cluster.refuse(ComputeCommand::WhenIdle(cluster.pbx, second, 600), "vps_busy", "pbx");
+        cluster.refuse(ComputeCommand::WhenIdle { server: cluster.pbx, work: second, idle_seconds: 600 }, "vps_busy", "pbx");
     }
     let mut cluster = Cluster::new();
-    let too_long = ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Restart, MAX_DEADLINE_SECONDS + 1);
+    let too_long = ComputeCommand::WhenIdle { server: cluster.pbx, work: IdleWork::Restart, idle_seconds: MAX_DEADLINE_SECONDS + 1 };
     cluster.refuse(too_long, "invalid_value", "deadline_seconds: '86401'");
 }
 
@@ -156,11 +156,11 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
         let mut cluster = Cluster::new();
         let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
-        cluster.report(ONE, Report::Capabilities(Some(offer), 20));
+        cluster.report(ONE, Report::Capabilities { capabilities: Some(offer), lease_seconds: 20 });
         let new = NewServer::named("hung", Source::Template(template.to_owned()));
-        cluster.complete(ComputeCommand::Create(new, options, None));
+        cluster.complete(ComputeCommand::Create { server: new, options, setup: None });
         cluster.observe("hung", Condition::Running(None));
-        let silent = Report::Silent(cluster.server("hung").id, cluster.server("hung").condition.1);
+        let silent = Report::Silent { server: cluster.server("hung").id, since: cluster.server("hung").condition.1 };
         assert_eq!(!cluster.report(ONE, silent).is_empty(), restarts, "{template}");
     }
 }
@@ -169,8 +169,8 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
 fn a_move_at_once_replaces_one_that_waits_and_a_second_waiting_one_is_refused() {
     let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
     let waiting = cluster.task().clone();
-    cluster.refuse(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Move(Some(TWO)), 60), "vps_busy", "pbx");
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.refuse(ComputeCommand::WhenIdle { server: cluster.pbx, work: IdleWork::Move(Some(TWO)), idle_seconds: 60 }, "vps_busy", "pbx");
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     let task = cluster.task().clone();
     assert_eq!(cluster.state().open_tasks().count(), 1);
     assert!(waiting.epoch < task.epoch && !task.steps().contains(&Step::AwaitIdle));

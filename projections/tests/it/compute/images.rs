@@ -73,11 +73,7 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     let mut cluster = Cluster::new();
     let change = |name_servers: &[[u8; 4]]| {
         let name_servers = Some(name_servers.iter().map(|address| (*address).into()).collect());
-        ComputeCommand::ChangeNetwork(
-            "LAN".to_owned(),
-            NetworkChange { name_servers, has_nat: Some(true), has_decoys: None },
-            Default::default(),
-        )
+        ComputeCommand::ChangeNetwork { name: "LAN".to_owned(), change: NetworkChange { name_servers, has_nat: Some(true), has_decoys: None }, policy: Default::default() }
     };
     cluster.refuse(change(&[[9; 4]; 4]), "invalid_value", "at most 3 name servers");
     cluster.refuse(change(&[[0; 4]]), "invalid_value", "such as 9.9.9.9");
@@ -85,7 +81,7 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     cluster.grant(change(&[[9; 4]]));
     assert!(cluster.server("pbx").is_outdated, "a running container gets them at once");
     let zone = |name: &str| {
-        ComputeCommand::Change(cluster.pbx, ServerChange::default(), vec![ServerOption::TimeZone(name.to_owned())])
+        ComputeCommand::Change { server: cluster.pbx, change: ServerChange::default(), options: vec![ServerOption::TimeZone(name.to_owned())] }
     };
     let wrong = zone("../../etc/shadow");
     let right = zone("Europe/Berlin");

@@ -68,14 +68,14 @@ fn an_import_whose_upload_fails_leaves_no_server() {
 fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_backups() {
     let mut cluster = Cluster::new();
     let new = incoming_server(&cluster, "10.1.0.77");
-    let adopt = RemoteCommand::AdoptServer(main_pool(TWO), STRANGER, Epoch::new(5), Box::new(new.clone()));
+    let adopt = RemoteCommand::AdoptServer { pool: main_pool(TWO), id: STRANGER, epoch: Epoch::new(5), server: Box::new(new.clone()) };
     cluster.ask_remote(adopt.clone()).unwrap();
     assert_eq!((cluster.server("theirs").id, cluster.server("theirs").epoch), (STRANGER, Epoch::new(5)));
     assert_eq!(cluster.ask_remote(adopt).unwrap_err().code(), "already_exists");
 
     let labelled = |point| FoundRecoveryPoint { label: Some("before".to_owned()), ..found(9, point, &new.spec) };
     let copies =
-        RemoteCommand::AdoptPoints(main_pool(TWO), vec![labelled(1), labelled(2), found(8, 3, &new.spec)]);
+        RemoteCommand::AdoptPoints { pool: main_pool(TWO), points: vec![labelled(1), labelled(2), found(8, 3, &new.spec)] };
     cluster.ask_remote(copies.clone()).unwrap();
     let purposes = Vec::from_iter(cluster.state().points().map(|point| point.purpose.clone()));
     let backup = SnapshotPurpose::Backup("from-main".to_owned());

@@ -85,7 +85,7 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
 fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
     let mut cluster = Cluster::protected(Automatic);
     let known = cluster.state().leases_of(ONE);
-    cluster.report(ONE, Report::LeasePolicy(known.since, LeasePolicy { unplugs: false, ..known.policy }));
+    cluster.report(ONE, Report::LeasePolicy { replaces_since: known.since, policy: LeasePolicy { unplugs: false, ..known.policy } });
     cluster.lose(ONE);
     let wait = Duration::from_secs(20 + 60 + 10);
     cluster.expect_at(&heard(), Duration::ZERO, HEARD + wait, Report::FailOver(cluster.pbx));
@@ -120,7 +120,7 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
     cluster.revive(ONE);
     cluster.promise(ONE, None);
     let late = LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..before.policy };
-    assert_eq!(cluster.report(ONE, Report::LeasePolicy(before.since, late)), []);
+    assert_eq!(cluster.report(ONE, Report::LeasePolicy { replaces_since: before.since, policy: late }), []);
     cluster.lose(ONE);
     cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
 }
@@ -128,7 +128,7 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
 #[test]
 fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.report(ONE, Report::Capabilities(None, 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 });
     cluster.world.pass(22);
     assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
     cluster.world.pass(1);

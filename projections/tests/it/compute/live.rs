@@ -18,7 +18,7 @@ fn with_machine() -> (Cluster, ServerId) {
 fn report_kvm(cluster: &mut Cluster, host: HostId, virtualization: Virtualization) {
     let mut capabilities = HostCapabilities { virtualization, ..capabilities() };
     capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
-    cluster.report(host, Report::Capabilities(Some(capabilities), 20));
+    cluster.report(host, Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 });
 }
 
 fn machine(name: &str, path: &str) -> NewServer {
@@ -28,7 +28,7 @@ fn machine(name: &str, path: &str) -> NewServer {
 
 fn migrating() -> (Cluster, ServerId) {
     let (mut cluster, server) = with_machine();
-    cluster.grant(ComputeCommand::MoveLive(server, TWO));
+    cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
     cluster.work_until(Some(Step::Migrate));
     (cluster, server)
 }
@@ -43,9 +43,9 @@ fn an_iso_needs_a_machine_and_a_disk() {
     let new = machine("new", "/srv/pbx.ISO");
     let disk = vec![ServerOption::Disk(1 << 30)];
     cluster.refuse(create(new.clone()), "invalid_value", "--disk 20G");
-    let container = ComputeCommand::Create(NewServer { engine: None, ..new.clone() }, disk.clone(), None);
+    let container = ComputeCommand::Create { server: NewServer { engine: None, ..new.clone() }, options: disk.clone(), setup: None };
     cluster.refuse(container, "invalid_value", "--engine qemu");
-    cluster.grant(ComputeCommand::Create(new, disk, None));
+    cluster.grant(ComputeCommand::Create { server: new, options: disk, setup: None });
     assert_eq!(ServerOption::iso(&cluster.server("new").profile.options).unwrap(), "/srv/pbx.ISO");
 }
 
@@ -62,7 +62,7 @@ fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() 
     for host in [TWO, THREE] {
         report_kvm(&mut cluster, host, Virtualization::ActiveUpTo(CpuModel::V2));
     }
-    cluster.refuse(ComputeCommand::MoveLive(server, TWO), "host_not_ready", "lacks features of x86-64-v3");
+    cluster.refuse(ComputeCommand::MoveLive { server, to: TWO }, "host_not_ready", "lacks features of x86-64-v3");
     cluster.expect_gap(GapKind::StandbyUnfit, "server set vm --cpu-model x86-64-v2");
     cluster.grant(v2);
     assert_eq!(cluster.gaps(), []);
@@ -71,8 +71,8 @@ fn a_host_that_lacks_a_machine_s_processor_model_does_not_get_it_and_is_a_gap() 
 #[test]
 fn what_cannot_move_live_is_refused_with_the_way_that_works() {
     let (mut cluster, server) = with_machine();
-    cluster.refuse(ComputeCommand::MoveLive(cluster.pbx, TWO), "cannot_move_live", "is a container");
-    cluster.grant(ComputeCommand::MoveLive(server, TWO));
+    cluster.refuse(ComputeCommand::MoveLive { server: cluster.pbx, to: TWO }, "cannot_move_live", "is a container");
+    cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
     cluster.work_until(Some(Step::CheckHardware));
     cluster.answer(misfit());
     let Some((_, TaskOutcome::Failed(problem))) = cluster.task().end else { panic!("it goes on") };
@@ -82,7 +82,7 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
 #[test]
 fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
     let (mut cluster, server) = with_machine();
-    cluster.grant(ComputeCommand::Drain(ONE, 600));
+    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
     let task = cluster.start_due().into_iter().find(|task| task.server() == Some(server)).unwrap().id;
     cluster.work_on(task, Some(Step::CheckHardware));
     cluster.answer_for(task, misfit());
@@ -95,7 +95,7 @@ fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
 #[test]
 fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_not_fit() {
     let (mut cluster, server) = with_machine();
-    cluster.grant(ComputeCommand::WhenIdle(server, IdleWork::Move(Some(TWO)), 600));
+    cluster.grant(ComputeCommand::WhenIdle { server, work: IdleWork::Move(Some(TWO)), idle_seconds: 600 });
     assert!(cluster.task().is_live());
     cluster.work_until(Some(Step::CheckHardware));
     cluster.answer(misfit());
@@ -120,8 +120,8 @@ fn a_cancelled_move_ends_as_its_target_says() {
 fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_source() {
     let arrived = || {
         let (mut cluster, server) = with_machine();
-        cluster.report(ONE, Report::SipAnswered(server, 5060));
-        cluster.grant(ComputeCommand::MoveLive(server, TWO));
+        cluster.report(ONE, Report::SipAnswered { server, port: 5060 });
+        cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
         cluster.work_until(Some(Step::CheckService));
         cluster.answer(Ok(Output::Reached));
         cluster.answer(Ok(Output::Arrived(30)));

@@ -6,7 +6,7 @@ use super::*;
 
 impl Cluster {
     fn move_until(&mut self, step: Step) {
-        self.grant(ComputeCommand::Move(self.pbx, Some(TWO)));
+        self.grant(ComputeCommand::Move { server: self.pbx, to: Some(TWO) });
         self.work_until(Some(step));
     }
 
@@ -45,7 +45,7 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
     assert!(cluster.why_failed().contains("stop it first. The cause: the target refused the changes"));
 
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
     cluster.move_until(Step::SecondSend);
     cluster.answer(full());
     cluster.work_until(Some(Step::Start));
@@ -78,7 +78,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
 /// A move of a telephone system that has started at its target, and had this result before.
 fn started_after(before: Output) -> Cluster {
     let mut cluster = Cluster::new();
-    cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
+    cluster.report(ONE, Report::SipAnswered { server: cluster.pbx, port: 5060 });
     cluster.move_until(Step::CheckService);
     assert_eq!(cluster.actions(ONE)[0], Action::CheckService(cluster.task().id));
     cluster.answer(Ok(before));
@@ -113,7 +113,7 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
     never_reached.answer(Ok(Output::Done));
 
     let mut switched_off = started_after(Output::Reached);
-    switched_off.grant(ComputeCommand::Stop(switched_off.pbx, None));
+    switched_off.grant(ComputeCommand::Stop { server: switched_off.pbx, grace_seconds: None });
     switched_off.due();
     switched_off.answer(Ok(Output::Done));
 
@@ -131,7 +131,7 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
 #[test]
 fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
     let mut cluster = Cluster::new();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     assert_eq!(cluster.volumes_left(), [(ONE, false)]);
 
     let was_running = Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 });
@@ -174,6 +174,6 @@ fn a_move_and_a_takeover_that_an_old_log_has_left_at_work_end_with_their_fixed_s
         assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
         (cluster.task().steps().len(), cluster.server("pbx").place.host)
     };
-    assert_eq!(finish(|cluster| ComputeCommand::Move(cluster.pbx, Some(THREE))), (6, THREE));
+    assert_eq!(finish(|cluster| ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) }), (6, THREE));
     assert_eq!(finish(|cluster| cluster.takeover(false)), (2, TWO));
 }

@@ -23,7 +23,7 @@ fn own_network(name: &str, range: &str, customer: &str) -> ComputeCommand {
 }
 
 fn set_policy(name: &str, change: PolicyChange) -> ComputeCommand {
-    ComputeCommand::ChangeNetwork(name.to_owned(), NetworkChange::default(), change)
+    ComputeCommand::ChangeNetwork { name: name.to_owned(), change: NetworkChange::default(), policy: change }
 }
 
 fn allow(address: &str) -> ServerOption {
@@ -84,7 +84,7 @@ fn a_customer_can_tighten_the_limits_and_the_filter_but_not_loosen_them() {
 fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
     let mut cluster = Cluster::new();
     let limits = [ServerOption::Disk(1 << 30), ServerOption::Processes(99), ServerOption::Io(5), allow("10.1.0.77")];
-    cluster.grant(ComputeCommand::Change(cluster.pbx, ServerChange::default(), limits.to_vec()));
+    cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange::default(), options: limits.to_vec() });
     let options = cluster.server("pbx").profile.options.clone();
     cluster.replicate();
     let point = cluster.state().points_of(cluster.pbx)[0].id;
@@ -96,7 +96,7 @@ fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
     });
     cluster.complete(clone_of(cluster.pbx, "clone"));
     cluster.complete(cluster.takeover(false));
-    cluster.complete(ComputeCommand::Move(cluster.server("clone").id, Some(THREE)));
+    cluster.complete(ComputeCommand::Move { server: cluster.server("clone").id, to: Some(THREE) });
     assert_eq!(options.len(), limits.len() + 1);
     assert_eq!(cluster.server("pbx").profile.options, options);
     let unshared = &options[..limits.len()];
@@ -146,14 +146,14 @@ fn on_a_shared_network_a_customer_chooses_neither_address_nor_mac_address() {
         set_mac(server, mac(7)),
         clone_with(server, wanted.clone()),
         clone_with(server, NicRequest { mac: Some(mac(7)), ..NicRequest::default() }),
-        ComputeCommand::AddAddress(server, wanted.clone()),
-        ComputeCommand::ChangeAddress(server, cluster.nic("a").addresses[0].address, wanted),
+        ComputeCommand::AddAddress { server, request: wanted.clone() },
+        ComputeCommand::ChangeAddress { server, address: cluster.nic("a").addresses[0].address, request: wanted },
     ];
     for command in refused {
         cluster.refuse(command, "forbidden", "lan is shared");
     }
     let own = NicRequest { network: None, address: Some(address("10.2.0.77")), mac: Some(mac(7)) };
-    cluster.grant(ComputeCommand::AddAddress(server, own));
+    cluster.grant(ComputeCommand::AddAddress { server, request: own });
     cluster.complete(clone_of(server, "b"));
 }
 
@@ -184,12 +184,12 @@ fn each_vlan_of_a_bridge_gets_a_nic_of_its_own() {
     let mut cluster = Cluster::new();
     let add = |vlan| {
         let policy = NetworkPolicy { vlan: Some(vlan), ..NetworkPolicy::default() };
-        ComputeCommand::AddNetwork(network("voice", "10.2.0.0/24", SYSTEM), Default::default(), policy)
+        ComputeCommand::AddNetwork { network: network("voice", "10.2.0.0/24", SYSTEM), services: Default::default(), policy }
     };
     cluster.refuse(add(4_095), "invalid_value", "1 to 4094");
     cluster.grant(add(20));
     let request = NicRequest { network: Some("voice".to_owned()), ..NicRequest::default() };
-    cluster.grant(ComputeCommand::AddAddress(cluster.pbx, request));
+    cluster.grant(ComputeCommand::AddAddress { server: cluster.pbx, request });
     let [Action::Request(EngineRequest::Start(_, config), _)] = &cluster.actions(ONE)[..] else { panic!() };
     assert_eq!(Vec::from_iter(config.nics().map(|nic| nic.vlan)), [None, Some(20)]);
 }
@@ -214,7 +214,7 @@ fn a_customers_network_is_closed_to_others_until_it_is_opened() {
 
 fn set_reach(typed: &[&str]) -> ComputeCommand {
     let reaches = typed.iter().map(|text| text.parse().unwrap()).collect();
-    ComputeCommand::Routing(RoutingCommand::SetReach("lan".to_owned(), reaches))
+    ComputeCommand::Routing(RoutingCommand::SetReach { network: "lan".to_owned(), rules: reaches })
 }
 
 #[test]

@@ -13,7 +13,7 @@ impl Cluster {
         let now = self.world.now;
         let server = self.server(name);
         let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: Some(2) };
-        self.report(server.place.host, Report::Serves(server.id, report))
+        self.report(server.place.host, Report::Serves { server: server.id, report })
     }
 
     fn outages(&self) -> Vec<OutageRecord> {
@@ -35,7 +35,7 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
     cluster.world.pass(5);
     let now = cluster.world.now;
     let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
-    assert_eq!(cluster.report(ONE, Report::Serves(cluster.pbx, report)), []);
+    assert_eq!(cluster.report(ONE, Report::Serves { server: cluster.pbx, report }), []);
     assert_eq!(cluster.outages()[0].until, None, "a completed task is no answer of the server");
     cluster.serves("pbx");
     assert_eq!(cluster.serves("pbx"), [], "a report may come twice");
@@ -52,11 +52,11 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
 #[test]
 fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
     let mut cluster = serving();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.world.pass(4);
     cluster.serves("pbx");
     cluster.world.pass(60);
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
     cluster.world.pass(600);
     let records = cluster.outages();
     let now = cluster.world.now;

@@ -21,7 +21,7 @@ fn count(back: u32, missing: &[u32]) -> PhonesBack {
 
 fn telephone_system() -> Cluster {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
+    cluster.report(ONE, Report::SipAnswered { server: cluster.pbx, port: 5060 });
     cluster.observe("pbx", Condition::Running(None));
     cluster
 }
@@ -67,13 +67,13 @@ fn the_first_start_after_a_failover_follows_a_renewal_and_precedes_the_next_copy
 #[test]
 fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
     let mut cluster = telephone_system();
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.hidden_resets(ONE), Some((vec![5061], cluster.server("pbx").profile.grace_seconds + 15)));
     cluster.work_until(Some(Step::Start));
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
     cluster.work_until(None);
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, Some(5)));
+    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: Some(5) });
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![5061], 20)));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     assert_eq!(cluster.hidden_resets(TWO), None);
@@ -83,7 +83,7 @@ fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
 fn the_boot_of_a_server_that_has_not_spoken_sip_is_hidden_from_phones_at_its_address() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.observe("pbx", Condition::Running(None));
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.hidden_resets(ONE), None);
     cluster.work_until(Some(Step::Start));
@@ -104,16 +104,16 @@ fn the_boot_of_a_restored_server_is_hidden_although_its_host_knows_no_connection
 #[test]
 fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
     let mut cluster = telephone_system();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     let task = cluster.task().id;
     assert!(cluster.awaits_phones(task));
-    assert_eq!(cluster.report(ONE, Report::PhonesBack(task, count(420, &[]))), []);
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(task, count(412, &[8]))).len(), 1);
+    assert_eq!(cluster.report(ONE, Report::PhonesBack { task, phones: count(420, &[]) }), []);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack { task, phones: count(412, &[8]) }).len(), 1);
     assert_eq!((cluster.awaits_phones(task), cluster.task().phones), (false, Some(count(412, &[8]))));
     cluster.world.pass(1);
     cluster.serves("pbx");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(task, count(413, &[7]))), [], "too small a change");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(task, count(420, &[]))).len(), 1);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack { task, phones: count(413, &[7]) }), [], "too small a change");
+    assert_eq!(cluster.report(TWO, Report::PhonesBack { task, phones: count(420, &[]) }).len(), 1);
     assert_eq!(cluster.task().phones, Some(count(420, &[])));
 }
 
@@ -132,7 +132,7 @@ fn nobody_waits_for_phones_for_more_than_150_seconds() {
 fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     let mut cluster = telephone_system();
     let second = cluster.create(NewServer { host: Some(ONE), ..new("second") });
-    cluster.report(ONE, Report::SipAnswered(second, 5060));
+    cluster.report(ONE, Report::SipAnswered { server: second, port: 5060 });
     cluster.observe("second", Condition::Running(None));
     cluster.run("geo");
     cluster.mail_to_noc();
@@ -140,14 +140,14 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     let first = cluster.task().id;
     cluster.report(THREE, Report::FailOver(second));
     let last = cluster.task().id;
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(first, count(400, &[]))).len(), 1);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack { task: first, phones: count(400, &[]) }).len(), 1);
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(last));
     cluster.work_until(None);
     cluster.world.pass(1);
     cluster.serves("pbx");
     cluster.serves("second");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack(last, count(12, &[5, 3]))).len(), 2);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack { task: last, phones: count(12, &[5, 3]) }).len(), 2);
     let views = &cluster.world.views;
     let entry = cluster.world.log.last().map(|(_, entry)| entry.clone());
     let message = views.mail.outbox.queue(Channel::Mail).waiting().next_back().unwrap();

@@ -164,11 +164,7 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     assert_eq!(cluster.exposure("pbx"), Some("no_job"));
     let exclusion = Some(BackupExclusion::Always);
-    cluster.grant(ComputeCommand::Change(
-        cluster.pbx,
-        ServerChange { exclusion, ..ServerChange::default() },
-        Vec::new(),
-    ));
+    cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { exclusion, ..ServerChange::default() }, options: Vec::new() });
     assert_eq!(cluster.exposure("pbx"), None);
 }
 
@@ -204,8 +200,8 @@ fn only_the_host_with_a_point_gives_its_size() {
     let mut cluster = Cluster::new();
     let backup = cluster.list_pbx();
     assert_eq!([ONE, TWO, THREE].map(|host| cluster.state().unmeasured(host).count()), [0, 1, 1]);
-    assert_eq!(cluster.report(TWO, Report::Measured(cluster.pbx, backup, 1)), []);
-    cluster.report(THREE, Report::Measured(cluster.pbx, backup, 7));
+    assert_eq!(cluster.report(TWO, Report::Measured { server: cluster.pbx, point: backup, bytes: 1 }), []);
+    cluster.report(THREE, Report::Measured { server: cluster.pbx, point: backup, bytes: 7 });
     assert_eq!(cluster.state().unmeasured(THREE).count(), 0);
 }
 

@@ -28,7 +28,7 @@ fn others(are_closed: bool) -> PortsChange {
 
 impl Cluster {
     fn ports_command(&self, change: PortsChange) -> ComputeCommand {
-        ComputeCommand::Routing(RoutingCommand::ChangePorts(self.pbx, change))
+        ComputeCommand::Routing(RoutingCommand::ChangePorts { server: self.pbx, change })
     }
 
     /// Changes the rules of pbx, and returns them.
@@ -128,7 +128,7 @@ fn only_a_telephone_template_begins_closed_and_only_once_all_hosts_can_close_it(
         let mut cluster = Cluster::at_level(level);
         let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
-        cluster.report(ONE, Report::Capabilities(Some(offer), 20));
+        cluster.report(ONE, Report::Capabilities { capabilities: Some(offer), lease_seconds: 20 });
         cluster.create(NewServer::named("made", Source::Template(template.to_owned())));
         assert_eq!(cluster.ports_of("made"), expected, "{template}");
     }

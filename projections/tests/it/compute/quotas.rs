@@ -3,7 +3,7 @@
 use super::*;
 
 fn quota(resource: Resource, amount: u64) -> ComputeCommand {
-    ComputeCommand::SetQuotas("acme".to_owned(), vec![(resource, Some(amount))])
+    ComputeCommand::SetQuotas { customer: "acme".to_owned(), quotas: vec![(resource, Some(amount))] }
 }
 
 /// A cluster with the partition `acme` and its server `a`.
@@ -26,7 +26,7 @@ fn no_way_to_a_further_server_passes_the_quota() {
         cluster.refuse(command, "quota_exceeded", "for servers is 1; it uses 1, and this needs 1 more");
     }
     cluster.create(new("of-the-provider"));
-    cluster.grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Servers, None)]));
+    cluster.grant(ComputeCommand::SetQuotas { customer: "acme".to_owned(), quotas: vec![(Resource::Servers, None)] });
     cluster.complete(clone_of(server, "b"));
 }
 
@@ -40,7 +40,7 @@ fn a_server_grows_up_to_the_quota_and_may_shrink_beyond_it() {
     cluster.grant(set_memory(server, 1 << 29));
 
     cluster.grant(quota(Resource::Addresses, 1));
-    cluster.refuse(ComputeCommand::AddAddress(server, NicRequest::default()), "quota_exceeded", "addresses");
+    cluster.refuse(ComputeCommand::AddAddress { server, request: NicRequest::default() }, "quota_exceeded", "addresses");
 }
 
 #[test]
@@ -79,9 +79,9 @@ fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
     assert_eq!(disk(&cluster, "clone"), Some(10 << 30));
 
     let pbx = cluster.pbx;
-    cluster.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::TakeServer(pbx)));
+    cluster.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: CustomerCommand::TakeServer(pbx) });
     cluster.delete_pbx();
-    cluster.complete(ComputeCommand::Undelete(pbx, None));
+    cluster.complete(ComputeCommand::Undelete { server: pbx, new_name: None });
     assert_eq!(disk(&cluster, "pbx"), None, "an existing server gets no limit");
 
     cluster.act_as("partition-admin", &["acme"]);

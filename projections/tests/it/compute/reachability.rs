@@ -53,12 +53,9 @@ impl Cluster {
             self.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
         }
         let give =
-            |to: &str, server| ComputeCommand::Customer(to.to_owned(), CustomerCommand::TakeServer(server));
+            |to: &str, server| ComputeCommand::Customer { name: to.to_owned(), command: CustomerCommand::TakeServer(server) };
         self.grant(give("alpha", self.pbx));
-        self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames(
-            "alpha".to_owned(),
-            vec![NAME.to_owned()],
-        )));
+        self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames { customer: "alpha".to_owned(), names: vec![NAME.to_owned()] }));
         self.certify();
         self.grant(give("bravo", self.pbx));
     }
@@ -100,11 +97,7 @@ fn what_the_provider_takes_back_returns_with_no_older_server() {
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.restore_named(point, "second");
     let second = cluster.server("second").id;
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward(
-        second,
-        Protocol::Udp,
-        PortRange::single(5060),
-    )));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward { server: second, protocol: Protocol::Udp, ports: PortRange::single(5060) }));
     cluster.grant(ComputeCommand::Certificate(CertificateCommand::Remove(NAME.to_owned())));
     cluster.complete(ComputeCommand::Delete(second));
     cluster.restore_named(point, "third");
@@ -152,7 +145,7 @@ fn a_name_stays_with_its_customer_when_his_server_goes_to_another() {
     let mut cluster = Cluster::new();
     cluster.hand_over_with_a_name();
     assert_eq!(cluster.has_and_lacks("pbx"), ["", NAME]);
-    let add = CertificateCommand::Add(NAME.to_owned(), Some(cluster.pbx));
+    let add = CertificateCommand::Add { name: NAME.to_owned(), server: Some(cluster.pbx) };
     cluster.refuse(ComputeCommand::Certificate(add), "refused", "was given to another customer");
 }
 
@@ -175,7 +168,7 @@ fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_a
     let mut cluster = Cluster::new();
     let why = |cluster: &Cluster| Vec::from_iter(cluster.state().dependents_of(ONE).iter().map(|entry| entry.2));
     let move_to = |cluster: &mut Cluster, at| {
-        cluster.grant(ComputeCommand::Routing(RoutingCommand::MoveForwards(cluster.pbx, at)))
+        cluster.grant(ComputeCommand::Routing(RoutingCommand::MoveForwards { server: cluster.pbx, address: at }))
     };
     cluster.forward_pbx(Some("switch"));
     move_to(&mut cluster, None);
@@ -196,7 +189,7 @@ fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_a
 fn a_host_with_more_addresses_than_its_hook_switches_in_an_hour_is_a_gap() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.forward_pbx(Some("switch"));
-    let limit = |most| Report::HookLimit("switch".to_owned(), Some(most));
+    let limit = |most| Report::HookLimit { hook: "switch".to_owned(), requests_per_hour: Some(most) };
     assert_eq!([0, 0].map(|most| cluster.report(TWO, limit(most)).len()), [1, 0]);
     cluster.expect_gap(GapKind::HookLimit, "server move pbx --to HOST");
     cluster.report(TWO, limit(1));

@@ -97,7 +97,7 @@ fn a_balance_evens_out_the_hosts_and_keeps_servers_together() {
     let [partner, ..] = ["a", "b", "c", "d", "e"].map(|name| cluster.create(new(name)));
     cluster.grant(set_option(cluster.pbx, ServerOption::TogetherWith(OtherServers(vec![partner]))));
     for (id, to) in Vec::from_iter(cluster.state().balance().into_iter().map(|(server, to, _)| (server.id, to))) {
-        cluster.complete(ComputeCommand::Move(id, Some(to)));
+        cluster.complete(ComputeCommand::Move { server: id, to: Some(to) });
     }
     assert_eq!((cluster.counts(), cluster.server("a").place.host), ([2, 2, 2], cluster.server("pbx").place.host));
     assert_eq!(cluster.state().balance().len(), 0);

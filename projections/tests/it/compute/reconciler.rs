@@ -229,7 +229,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
         }
         process.submit_reports(&mut cluster);
         let late = LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..found.policy };
-        assert_eq!(cluster.report(ONE, Report::LeasePolicy(found.since, late)), []);
+        assert_eq!(cluster.report(ONE, Report::LeasePolicy { replaces_since: found.since, policy: late }), []);
         process.round(&mut cluster);
         assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]), "{absence:?}");
         assert!(!cluster.state().is_away(ONE));
@@ -260,7 +260,7 @@ fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
     let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.server("pbx")).as_secs();
     for (seconds, granted, wait) in [(40, 20, 42), (40, 40, 42), (10, 10, 42), (10, 10, 12)] {
         process.lease_seconds = seconds;
-        cluster.report(ONE, Report::Capabilities(Some(capabilities()), seconds));
+        cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: seconds });
         assert_eq!(waits(&cluster), wait);
         let grant = process.round(&mut cluster).unwrap();
         assert_eq!(process.seconds_left(&grant), granted);

@@ -95,13 +95,13 @@ impl Prng {
 fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> CustomerCommand {
     let removal = state.kept_customers().rfind(|kept| kept.name == name).map(|kept| kept.removed_at);
     match (prng.below(12), removal) {
-        (0..=2, Some(at)) => CustomerCommand::Undelete(at, None),
+        (0..=2, Some(at)) => CustomerCommand::Undelete { removed_at: at, new_name: None },
         (3, Some(at)) => CustomerCommand::Purge(Some(at)),
         (0 | 4, _) => CustomerCommand::Remove,
         (1 | 5, _) => CustomerCommand::Suspend("toll fraud".to_owned()),
         (2 | 6, _) => CustomerCommand::Resume,
         (7, _) => CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))]),
-        (8, _) => CustomerCommand::Delist(AddressList::Deny, vec![prng.network()]),
+        (8, _) => CustomerCommand::Delist { list: AddressList::Deny, networks: vec![prng.network()] },
         (9, _) => CustomerCommand::Describe(DescriptionChange {
             note: Some(format!("note {}", prng.small())),
             ..DescriptionChange::default()
@@ -145,8 +145,8 @@ fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> Comput
             SYSTEM,
         )),
         6 => ComputeCommand::RemoveNetwork(format!("net{number}")),
-        7 => ComputeCommand::SetQuotas(customer, vec![(Resource::Disk, Some(u64::from(number) << 40))]),
-        8 => ComputeCommand::SetOverbooking(100 + u32::from(number)),
+        7 => ComputeCommand::SetQuotas { customer, quotas: vec![(Resource::Disk, Some(u64::from(number) << 40))] },
+        8 => ComputeCommand::SetOverbooking { percent: 100 + u32::from(number) },
         9 => ComputeCommand::SetBillingZone(prng.pick(&["Europe/Berlin", "Asia/Tokyo"]).to_owned()),
         10 => {
             ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..super::defaults::all_off() })
@@ -187,7 +187,7 @@ fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
         6 => CommandBody::account(AuditRetentionSet { days: Some(1_000 + u32::from(number)), before: None }),
         7..=14 => {
             let command = about_customer(prng, cluster.state(), &customer);
-            CommandBody::compute(ComputeCommand::Customer(customer, command))
+            CommandBody::compute(ComputeCommand::Customer { name: customer, command })
         }
         _ => CommandBody::compute(about_hosting(prng, cluster, customer)),
     }
@@ -241,7 +241,7 @@ impl Cluster {
         let addresses = vec![[10, 1, 0, 104].into()];
         new.order(CommandBody::EnrolHost { host: ONE, name: Text::new(b"heir"), addresses, peer: None });
         new.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
-        new.report(ONE, Report::Capabilities(Some(capabilities()), 20));
+        new.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
         new.world.pass(1);
 
         events.retain_mut(|recorded| state::fit(&mut recorded.event, ONE, &capabilities().pools).is_ok());
@@ -409,7 +409,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     assert!(!new.state().plan("geo").unwrap().schedule.is_enabled, "its target is lost");
     let backups =
         (1..=3).map(|point| FoundRecoveryPoint { server: lost.pbx, ..found(0, point, &lost.server("pbx").profile) });
-    new.learn(RemoteReport::Found("vault".to_owned(), backups.collect())).unwrap();
+    new.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: backups.collect() }).unwrap();
     for days in [1, 30, 400] {
         new.world.pass(days * DAY);
         new.settle_all_work();
@@ -444,11 +444,11 @@ fn a_customer_reads_his_old_records_and_none_of_an_earlier_one_of_his_name() {
             seconds: None,
             note: Text::default(),
         };
-        cluster.grant(ComputeCommand::Customer("acme".to_owned(), deny));
+        cluster.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: deny });
         cluster.credential = None;
     };
     add_customer_who_denies(&mut lost);
-    lost.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::Remove));
+    lost.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: CustomerCommand::Remove });
     lost.settle_all_work();
     add_customer_who_denies(&mut lost);
     let his_records = |cluster: &Cluster| {

@@ -14,7 +14,7 @@ fn vault() -> RemoteCommand {
 pub(super) fn vault_at(place: PoolRef) -> RemoteCommand {
     let dataset = Dataset { name: "vault".to_owned(), place, retention: last(1), tests_each_backup: false };
     let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
-    RemoteCommand::AddRepository(dataset, repository)
+    RemoteCommand::AddRepository { dataset, repository }
 }
 
 fn with_repository() -> Cluster {
@@ -45,7 +45,7 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.work_until(None);
     assert!(cluster.state().repository("vault").unwrap().expired.contains_key(&first.id));
     let copy = FoundRecoveryPoint { server: first.server, point: first.id, ..found(0, 0, &first.profile) };
-    assert_eq!(cluster.learn(RemoteReport::Found("vault".to_owned(), vec![copy])).unwrap(), []);
+    assert_eq!(cluster.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![copy] }).unwrap(), []);
 
     cluster.pass_until(179);
     cluster.finish_runs();
@@ -106,7 +106,7 @@ fn a_repository_that_fails_costs_a_server_no_data() {
 fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_repository_never_deletes() {
     for never_deletes in [false, true] {
         let mut cluster = Cluster::new();
-        let RemoteCommand::AddRepository(mut dataset, repository) = vault() else { panic!() };
+        let RemoteCommand::AddRepository { dataset: mut dataset, repository } = vault() else { panic!() };
         dataset.retention = Retention { daily: 14, ..last(Retention::RECENT) };
         let define = RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes };
         cluster.complete(ComputeCommand::Remote(define));
@@ -114,7 +114,7 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
         cluster.grant(job);
         cluster.run("nightly");
         let spec = cluster.server("pbx").profile.clone();
-        cluster.learn(RemoteReport::Found("vault".to_owned(), vec![found(9, 1, &spec)])).unwrap();
+        cluster.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![found(9, 1, &spec)] }).unwrap();
         cluster.complete(ComputeCommand::Delete(cluster.pbx));
         let counts = [15, 2].map(|days| {
             cluster.world.pass(days * DAY);
@@ -134,10 +134,10 @@ fn the_list_of_backups_follows_the_repository() {
     let spec = cluster.server("pbx").profile.clone();
     let unusable = ServerSpec { memory_bytes: 0, ..spec.clone() };
     cluster
-        .learn(RemoteReport::Found("vault".to_owned(), vec![found(9, 1, &spec), found(9, 2, &unusable)]))
+        .learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![found(9, 1, &spec), found(9, 2, &unusable)] })
         .unwrap();
     assert_eq!(Vec::from_iter(cluster.state().points().map(|point| point.id)), [RecoveryPointId::new([1; 16])]);
-    cluster.learn(RemoteReport::Missing("vault".to_owned(), vec![RecoveryPointId::new([1; 16])])).unwrap();
+    cluster.learn(RemoteReport::Missing { dataset: "vault".to_owned(), backups: vec![RecoveryPointId::new([1; 16])] }).unwrap();
     assert_eq!(cluster.state().points().count(), 0);
 }
 
@@ -153,7 +153,7 @@ fn an_address_with_a_password_is_refused_without_being_quoted() {
 fn the_state_is_due_after_each_run_and_after_a_day() {
     let mut cluster = Cluster::new();
     let mut command = vault();
-    let RemoteCommand::AddRepository(_, repository) = &mut command else { panic!() };
+    let RemoteCommand::AddRepository { repository, .. } = &mut command else { panic!() };
     repository.keeps_state = true;
     cluster.complete(ComputeCommand::Remote(command));
     let [_, job] = backups(last(1), false);
@@ -299,8 +299,8 @@ fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it
     cluster.grant(ComputeCommand::RestoreTest(backup));
     cluster.answer(Err(damage.clone()));
     assert_eq!(cluster.do_what_is_due(&Integrity::Damaged(damage)), ["1/1"]);
-    let RemoteCommand::AddRepository(dataset, repository) = vault() else { panic!() };
-    cluster.ask_remote(RemoteCommand::ChangeRepository(dataset, repository)).unwrap();
+    let RemoteCommand::AddRepository { dataset, repository } = vault() else { panic!() };
+    cluster.ask_remote(RemoteCommand::ChangeRepository { dataset, repository }).unwrap();
     cluster.do_what_is_due(&Integrity::Whole);
     assert!(is_damaged(&cluster));
     cluster.ask_remote(RemoteCommand::CheckRepository("vault".to_owned())).unwrap();
@@ -325,7 +325,7 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
         taken_at: first.taken_at,
         ..found(0, 0, &first.profile)
     };
-    cluster.learn(RemoteReport::Found("vault".to_owned(), vec![copy])).unwrap();
+    cluster.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![copy] }).unwrap();
     let third = run(&mut cluster);
     assert_eq!(
         Vec::from_iter(cluster.state().points().map(|point| point.id)),
@@ -333,7 +333,7 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
     );
     cluster.refuse(ComputeCommand::RemovePoint(first.id), "still_in_use", "removes nothing");
     for (gone, is_loss) in [(first, false), (third, true)] {
-        let events = cluster.learn(RemoteReport::Missing("vault".to_owned(), vec![gone.id])).unwrap();
+        let events = cluster.learn(RemoteReport::Missing { dataset: "vault".to_owned(), backups: vec![gone.id] }).unwrap();
         assert_eq!(format!("{events:?}").contains("PointLost"), is_loss);
     }
     assert_eq!(cluster.state().points().count(), 1);

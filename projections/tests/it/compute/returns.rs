@@ -30,7 +30,7 @@ impl Cluster {
     }
 
     pub(super) fn ask_about_acme(&mut self, command: CustomerCommand) {
-        self.grant(ComputeCommand::Customer("acme".to_owned(), command));
+        self.grant(ComputeCommand::Customer { name: "acme".to_owned(), command });
         while let Some(task) = self.start_due().first() {
             self.work_on(task.id, None);
         }
@@ -48,11 +48,11 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
     let nic = cluster.nic("pbx");
     cluster.delete_pbx();
     let successor = cluster.create(new("pbx"));
-    cluster.refuse(ComputeCommand::Undelete(pbx, None), "already_exists", "--as NEW-NAME");
+    cluster.refuse(ComputeCommand::Undelete { server: pbx, new_name: None }, "already_exists", "--as NEW-NAME");
     cluster.complete(ComputeCommand::Purge(successor));
     assert_eq!(cluster.deleted(), ["pbx"]);
 
-    cluster.complete(ComputeCommand::Undelete(pbx, None));
+    cluster.complete(ComputeCommand::Undelete { server: pbx, new_name: None });
     cluster.clean(ONE);
     assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, nic));
     assert_eq!((cluster.deleted().len(), cluster.state().points().count()), (0, 0));
@@ -108,10 +108,10 @@ fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
 
     cluster.add_customer("acme");
     cluster.act_as("partition-admin", &["acme"]);
-    cluster.refuse(ComputeCommand::Undelete(server, None), "not_found", "deleted server");
+    cluster.refuse(ComputeCommand::Undelete { server, new_name: None }, "not_found", "deleted server");
     cluster.credential = None;
-    let undelete = |name: Option<&str>| CustomerCommand::Undelete(removed_at, name.map(str::to_owned));
-    cluster.refuse(ComputeCommand::Customer("acme".to_owned(), undelete(None)), "already_exists", "--as");
+    let undelete = |name: Option<&str>| CustomerCommand::Undelete { removed_at, new_name: name.map(str::to_owned) };
+    cluster.refuse(ComputeCommand::Customer { name: "acme".to_owned(), command: undelete(None) }, "already_exists", "--as");
     cluster.ask_about_acme(undelete(Some("former")));
     let back = cluster.server("a");
     assert_eq!((back.id, back.profile.customer.as_str(), back.is_on), (server, "former", true));

@@ -19,12 +19,7 @@ fn public(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
 
 fn add_routed(network: ServerNetwork, hook: Option<&str>) -> ComputeCommand {
     let routing = NewRouting { is_routed: true, on_move: hook.map(str::to_owned) };
-    ComputeCommand::Routing(RoutingCommand::AddNetwork(
-        network,
-        Default::default(),
-        Default::default(),
-        routing,
-    ))
+    ComputeCommand::Routing(RoutingCommand::AddNetwork { network, services: Default::default(), policy: Default::default(), routing })
 }
 
 pub(super) fn add_public(hook: Option<&str>) -> ComputeCommand {
@@ -46,7 +41,7 @@ pub(super) fn forward(
     at: Option<IpAddr>,
 ) -> ComputeCommand {
     let forward = Forward { protocol: Protocol::Udp, ports: PortRange { first, last }, to_port };
-    ComputeCommand::Routing(RoutingCommand::AddForward(server, forward, at))
+    ComputeCommand::Routing(RoutingCommand::AddForward { server, forward, address: at })
 }
 
 pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewServer {
@@ -83,7 +78,7 @@ impl Cluster {
 
     pub(super) fn move_pbx(&mut self, to: HostId) {
         self.clean(to);
-        self.complete(ComputeCommand::Move(self.pbx, Some(to)));
+        self.complete(ComputeCommand::Move { server: self.pbx, to: Some(to) });
         self.observe("pbx", Condition::Running(None));
     }
 }
@@ -140,7 +135,7 @@ fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
     assert_eq!(cluster.report(ONE, late), []);
     assert_eq!(cluster.why_unreachable("pbx"), Some(Unreachable::HookPending));
     cluster.note_fault(THREE, HostFault::Route("public".to_owned()), true);
-    cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(THREE)), "host_not_ready", "lacks the hook switch");
+    cluster.refuse(ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) }, "host_not_ready", "lacks the hook switch");
 }
 
 #[test]
@@ -151,7 +146,7 @@ fn a_shared_address_leaves_its_host_with_the_last_of_its_servers() {
     cluster.grant(forward(other, (5070, 5070), 5060, Some(PUBLIC)));
     cluster.observe("other", Condition::Running(None));
     cluster.move_pbx(TWO);
-    cluster.grant(ComputeCommand::Stop(other, None));
+    cluster.grant(ComputeCommand::Stop { server: other, grace_seconds: None });
     cluster.lose(ONE);
     assert_eq!((cluster.claimed(), cluster.why_unreachable("pbx")), ([1, 0, 0], Some(Unreachable::HostDown)));
     cluster.revive(ONE);
@@ -165,11 +160,7 @@ fn an_address_stays_until_its_host_has_heard_that_the_last_forward_there_is_gone
     cluster.forward_pbx(None);
     let other = cluster.create(new_on("lan", "other", TWO));
     cluster.grant(forward(other, (5070, 5070), 5060, Some(PUBLIC)));
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward(
-        cluster.pbx,
-        Protocol::Udp,
-        PortRange::single(5060),
-    )));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward { server: cluster.pbx, protocol: Protocol::Udp, ports: PortRange::single(5060) }));
     assert_eq!(cluster.claimed(), [0, 0, 0]);
     cluster.observe("pbx", Condition::Running(None));
     assert_eq!(cluster.claimed(), [0, 1, 0]);

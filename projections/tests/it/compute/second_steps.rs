@@ -46,7 +46,7 @@ fn a_clone_has_neither_the_trunks_nor_the_allowed_addresses_of_its_original() {
 #[test]
 fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+    cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
     let snapshot = cluster.state().labelled(cluster.pbx, "before").unwrap().id;
     cluster.complete(ComputeCommand::Rollback(snapshot));
     assert_eq!(cluster.exposure("pbx"), Some("outdated"));
@@ -58,7 +58,7 @@ fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once(
 #[test]
 fn a_move_to_the_host_with_the_recovery_points_leaves_one_on_the_former_host() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.clean(ONE);
     let point = cluster.state().best_recovery(cluster.server("pbx")).and_then(|at| at.point);
     assert_eq!(point.map(|point| point.place.host), Some(ONE));

@@ -15,7 +15,7 @@ fn at(address: &str) -> NicRequest {
 }
 
 fn rename(server: ServerId, name: &str) -> ComputeCommand {
-    ComputeCommand::Change(server, ServerChange { name: Some(name.to_owned()), ..ServerChange::default() }, Vec::new())
+    ComputeCommand::Change { server, change: ServerChange { name: Some(name.to_owned()), ..ServerChange::default() }, options: Vec::new() }
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
         ),
     ] {
         let mut cluster = Cluster::new();
-        cluster.report(TWO, Report::Capabilities(found, 20));
+        cluster.report(TWO, Report::Capabilities { capabilities: found, lease_seconds: 20 });
         cluster.refuse(create(wanted), "host_not_ready", words);
     }
     let mut cluster = Cluster::new();
@@ -213,7 +213,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
     cluster.refuse(create(NewServer { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
     cluster.lose(TWO);
     cluster.refuse(create(on_two), "host_inactive", "palisade cluster status");
-    cluster.report(ONE, Report::Capabilities(None, 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 });
     cluster.create(new("anywhere"));
     assert_eq!(cluster.server("anywhere").place.host, THREE);
 }
@@ -271,8 +271,8 @@ impl Cluster {
 #[test]
 fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
     let mut cluster = Cluster::new();
-    let limit = ComputeCommand::Change(cluster.pbx, ServerChange::default(), vec![ServerOption::Cpus(Cpus(150))]);
-    let add = ComputeCommand::AddAddress(cluster.pbx, NicRequest::default());
+    let limit = ComputeCommand::Change { server: cluster.pbx, change: ServerChange::default(), options: vec![ServerOption::Cpus(Cpus(150))] };
+    let add = ComputeCommand::AddAddress { server: cluster.pbx, request: NicRequest::default() };
     for (command, expected) in [
         (limit, ["options", "address_filter/on", "cpus/1.5, address_filter/on"]),
         (add, ["addresses", "eth0/10.1.0.2", "eth0/10.1.0.2, eth0/10.1.0.3"]),
@@ -316,15 +316,15 @@ fn each_command_needs_its_privilege() {
         ComputeCommand::RemovePoint(point),
     ];
     for (privilege, commands) in [
-        ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop(pbx, None)]),
+        ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop { server: pbx, grace_seconds: None }]),
         ("vps.edit", edits.into()),
         ("vps.edit", vec![ComputeCommand::Restore { with_trunks: false, point, name: None, nic: None }]),
         (
             "vps.takeover",
             vec![
-                ComputeCommand::Move(pbx, Some(TWO)),
+                ComputeCommand::Move { server: pbx, to: Some(TWO) },
                 cluster.takeover(false),
-                ComputeCommand::RestoreTestOnHost(pbx, TWO),
+                ComputeCommand::RestoreTestOnHost { server: pbx, host: TWO },
             ],
         ),
         ("storage.edit", vec![pool, ComputeCommand::RemoveNetwork("lan".to_owned()), set_decoys_in_lan()]),
@@ -334,7 +334,7 @@ fn each_command_needs_its_privilege() {
         commands.into_iter().for_each(|command| cluster.refuse(command, "forbidden", privilege));
     }
     cluster.act_as("operator", &[]);
-    cluster.grant(ComputeCommand::Stop(pbx, None));
+    cluster.grant(ComputeCommand::Stop { server: pbx, grace_seconds: None });
 }
 
 #[test]
@@ -360,7 +360,7 @@ fn a_customer_sees_and_names_only_its_own() {
         nic: None,
     };
     for command in [
-        ComputeCommand::Stop(pbx, None),
+        ComputeCommand::Stop { server: pbx, grace_seconds: None },
         clone_of(pbx, "a"),
         ComputeCommand::Delete(pbx),
         restore,
@@ -370,7 +370,7 @@ fn a_customer_sees_and_names_only_its_own() {
     }
     let image = NewServer::named("a", Source::Image("/etc".to_owned()));
     for command in
-        [ComputeCommand::Move(own, Some(TWO)), create(image), ComputeCommand::Run("geo".to_owned())]
+        [ComputeCommand::Move { server: own, to: Some(TWO) }, create(image), ComputeCommand::Run("geo".to_owned())]
     {
         cluster.refuse(command, "not_found", "are the provider's");
     }
@@ -440,12 +440,12 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     let pbx = cluster.pbx;
     cluster.act_as("administrator", &[]);
     for (command, asked, ended) in [
-        (ComputeCommand::Stop(pbx, None), "vps.stop", None),
+        (ComputeCommand::Stop { server: pbx, grace_seconds: None }, "vps.stop", None),
         (ComputeCommand::Start(pbx), "vps.start", None),
         (set_mac(pbx, mac(1)), "vps.change", None),
-        (ComputeCommand::RestoreTestOnHost(pbx, TWO), "vps.drill", Some("task.end")),
+        (ComputeCommand::RestoreTestOnHost { server: pbx, host: TWO }, "vps.drill", Some("task.end")),
         (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
-        (ComputeCommand::Move(pbx, Some(THREE)), "vps.move", Some("task.end")),
+        (ComputeCommand::Move { server: pbx, to: Some(THREE) }, "vps.move", Some("task.end")),
         (ComputeCommand::Delete(pbx), "vps.delete", Some("vps.remove")),
         (create(new("pbx")), "vps.add", Some("task.end")),
     ] {

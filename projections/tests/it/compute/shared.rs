@@ -25,9 +25,9 @@ impl Cluster {
             cluster.share(host, "fsid/pbx");
             cluster.promise(host, None);
         }
-        cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, shared(ONE), None));
+        cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: shared(ONE), idle_seconds: None });
         cluster.clean(ONE);
-        cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+        cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
         cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
         cluster
     }
@@ -37,10 +37,10 @@ impl Cluster {
     pub(super) fn with_an_orphan() -> Self {
         let mut cluster = Self::new();
         cluster.share(ONE, "fsid/pbx");
-        cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, shared(ONE), None));
+        cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: shared(ONE), idle_seconds: None });
         cluster.clean(ONE);
-        cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
-        cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(THREE), None));
+        cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
+        cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(THREE), idle_seconds: None });
         cluster.clean(THREE);
         cluster.lose(ONE);
         cluster.order(CommandBody::RemoveHost { host: ONE });
@@ -51,7 +51,7 @@ impl Cluster {
         let mut capabilities = capabilities();
         let location = location.to_owned();
         capabilities.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, missing_prerequisite: None });
-        self.report(host, Report::Capabilities(Some(capabilities), 20));
+        self.report(host, Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 });
     }
 
     /// Checks where `pbx` and its snapshot are, and that the first host only has to detach.
@@ -82,7 +82,7 @@ fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
 #[test]
 fn a_move_copies_nothing_and_takes_the_snapshots_along() {
     let mut cluster = Cluster::on_ceph();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) });
     assert_eq!(
         cluster.task().steps(),
         [Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start]
@@ -105,8 +105,8 @@ fn what_a_shared_pool_cannot_do_is_refused() {
     let name = "vault".to_owned();
     cluster.share(THREE, "other/pbx");
     for (command, words) in [
-        (ComputeCommand::MoveToPool(pbx, shared(ONE), None), "has pbx already"),
-        (ComputeCommand::Move(pbx, Some(THREE)), "--kind rbd"),
+        (ComputeCommand::MoveToPool { server: pbx, to: shared(ONE), idle_seconds: None }, "has pbx already"),
+        (ComputeCommand::Move { server: pbx, to: Some(THREE) }, "--kind rbd"),
         (make_pool(StoreKind::Btrfs), "only rbd"),
         (
             ComputeCommand::AddDataset(Dataset {
@@ -121,9 +121,9 @@ fn what_a_shared_pool_cannot_do_is_refused() {
         let refusal = cluster.ask(command).unwrap_err().to_string();
         assert!(refusal.contains(words), "{refusal}");
     }
-    cluster.complete(ComputeCommand::MoveToPool(pbx, main_pool(ONE), None));
+    cluster.complete(ComputeCommand::MoveToPool { server: pbx, to: main_pool(ONE), idle_seconds: None });
     cluster.clean(ONE);
-    cluster.refuse(ComputeCommand::MoveToPool(pbx, shared(TWO), None), "still_in_use", "--to host1");
+    cluster.refuse(ComputeCommand::MoveToPool { server: pbx, to: shared(TWO), idle_seconds: None }, "still_in_use", "--to host1");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn the_defaults_copy_a_server_only_while_its_pool_is_local() {
     let mut cluster = Cluster::on_ceph();
     cluster.choose_safe_defaults();
     assert!(cluster.server("pbx").safety.copies.is_none());
-    cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(ONE), None));
+    cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(ONE), idle_seconds: None });
     cluster.clean(ONE);
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);
@@ -162,7 +162,7 @@ fn the_key_is_kept_only_until_the_end_of_its_task() {
 #[test]
 fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
     let mut cluster = Cluster::on_ceph();
-    cluster.grant(ComputeCommand::MoveToPool(cluster.pbx, main_pool(ONE), None));
+    cluster.grant(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(ONE), idle_seconds: None });
     cluster.work_until(Some(Step::MakeVolume));
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     let only_drops = |cluster: &Cluster| {
@@ -170,7 +170,7 @@ fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
             !matches!(action, Action::Request(EngineRequest::Snapshot(..) | EngineRequest::Shared(_), _))
         })
     };
-    cluster.grant(ComputeCommand::Snapshot(cluster.pbx, "after".to_owned()));
+    cluster.grant(ComputeCommand::Snapshot { server: cluster.pbx, label: "after".to_owned() });
     assert!(only_drops(&cluster));
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.fail_over();
@@ -184,7 +184,7 @@ fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
 #[test]
 fn a_deletion_after_an_undone_move_attaches_the_image_first() {
     let mut cluster = Cluster::on_ceph();
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.work_until(Some(Step::Attach));
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
@@ -201,7 +201,7 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
 fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
     let mut cluster = Cluster::on_ceph();
     let local = PoolRef { host: THREE, pool: capabilities().pools[0].name.clone() };
-    cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, local, None));
+    cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: local, idle_seconds: None });
     cluster.clean(THREE);
     cluster.lose(ONE);
     assert!(cluster.state().ties_of(ONE).copies.is_empty());
@@ -218,7 +218,7 @@ fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
     let [_, job] = backups(last(1), false);
     cluster.grant(job);
     cluster.run("nightly");
-    cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, main_pool(THREE), None));
+    cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(THREE), idle_seconds: None });
     cluster.clean(THREE);
     cluster.lose(ONE);
     cluster.order(CommandBody::RemoveHost { host: ONE });

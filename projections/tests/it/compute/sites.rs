@@ -41,7 +41,7 @@ impl Cluster {
         let mut cluster = Self::new();
         let pairing =
             Pairing { id: PAIRING, key: sealed(), pin: [8; 32], address: "192.0.2.7:7443".to_owned() };
-        cluster.ask_remote(RemoteCommand::AddSite(name(), pairing)).unwrap();
+        cluster.ask_remote(RemoteCommand::AddSite { name: name(), pairing }).unwrap();
         cluster.grant(ComputeCommand::add_schedule(Schedule {
             destination: Destination::Site(name(), 2),
             ..geo(2)
@@ -82,9 +82,9 @@ impl Cluster {
     fn serving() -> Self {
         let mut site = Self::as_site(None);
         site.receive(1).unwrap();
-        site.ask_remote(RemoteCommand::MapNetwork(name(), "voice".to_owned(), Some("lan".to_owned())))
+        site.ask_remote(RemoteCommand::MapNetwork { source: name(), network: "voice".to_owned(), local_network: Some("lan".to_owned()) })
             .unwrap();
-        site.complete(ComputeCommand::Remote(RemoteCommand::TakeOver(THEIRS, None)));
+        site.complete(ComputeCommand::Remote(RemoteCommand::TakeOver { server: THEIRS, point: None }));
         site
     }
 
@@ -125,7 +125,7 @@ fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
         site.receive(1).unwrap();
         site.receive(2).unwrap();
         let base = base.map(|point| site.copy_of_source(point).point);
-        site.learn(RemoteReport::BuiltOn(name(), THEIRS, base)).unwrap();
+        site.learn(RemoteReport::BuiltOn { source: name(), server: THEIRS, base }).unwrap();
         site.receive(3).unwrap();
         site.receive(4).unwrap();
         assert_eq!(site.kept(), kept);
@@ -140,7 +140,7 @@ fn a_source_that_sends_only_whole_points_has_a_bounded_number_held() {
     let mut site = Cluster::as_site(None);
     for point in 1..=20 {
         site.receive(point).unwrap();
-        site.learn(RemoteReport::BuiltOn(name(), THEIRS, None)).unwrap();
+        site.learn(RemoteReport::BuiltOn { source: name(), server: THEIRS, base: None }).unwrap();
     }
     assert_eq!(site.kept(), [1, 2, 3, 4, 5, 6, 7, 8, 20]);
 }
@@ -193,7 +193,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
 fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address() {
     let mut unmapped = Cluster::as_site(None);
     unmapped.receive(1).unwrap();
-    let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver(THEIRS, None));
+    let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver { server: THEIRS, point: None });
     unmapped.refuse(take_over.clone(), "network_missing", "palisade site map other voice --to NETWORK");
 
     let mut site = Cluster::serving();
@@ -258,8 +258,8 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
 fn a_source_is_removed_with_its_points_only_on_request() {
     let mut site = Cluster::as_site(None);
     site.receive(1).unwrap();
-    site.ask_remote(RemoteCommand::RemoveSite(name(), false)).unwrap();
+    site.ask_remote(RemoteCommand::RemoveSite { name: name(), with_points: false }).unwrap();
     assert_eq!((site.state().site("other").unwrap().site.pin, site.kept()), (None, vec![1]));
-    site.ask_remote(RemoteCommand::RemoveSite(name(), true)).unwrap();
+    site.ask_remote(RemoteCommand::RemoveSite { name: name(), with_points: true }).unwrap();
     assert!(site.state().site("other").is_none() && site.kept().is_empty());
 }

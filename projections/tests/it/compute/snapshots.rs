@@ -6,7 +6,7 @@ use super::*;
 
 impl Cluster {
     fn snapshot(&mut self, label: &str) -> RecoveryPointId {
-        self.complete(ComputeCommand::Snapshot(self.pbx, label.to_owned()));
+        self.complete(ComputeCommand::Snapshot { server: self.pbx, label: label.to_owned() });
         self.state().labelled(self.pbx, label).unwrap().id
     }
 
@@ -37,7 +37,7 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     cluster.refuse(ComputeCommand::Cancel(cluster.task().id), "cannot_cancel", "replacing the data");
     for label in ["monday", "before-rollback-1"] {
         cluster.refuse(
-            ComputeCommand::RemoveSnapshot(cluster.pbx, label.to_owned()),
+            ComputeCommand::RemoveSnapshot { server: cluster.pbx, label: label.to_owned() },
             "still_in_use",
             "tasks at work",
         );
@@ -130,7 +130,7 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
 #[test]
 fn labels_are_names_and_unique_and_snapshots_are_bounded() {
     let mut cluster = Cluster::new();
-    let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot(cluster.pbx, label.to_owned());
+    let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot { server: cluster.pbx, label: label.to_owned() };
     cluster.refuse(take(&cluster, "Before Upgrade"), "invalid_value", "as in pbx-1");
     cluster.grant(take(&cluster, "s0"));
     cluster.refuse(take(&cluster, "s0"), "already_exists", "snapshot");
@@ -148,7 +148,7 @@ fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
     cluster.complete(ComputeCommand::Restart(cluster.pbx));
     assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Starting);
     assert!(matches!(cluster.actions(ONE)[..], [Action::Request(EngineRequest::Start(..), _)]));
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
     cluster.grant(ComputeCommand::Restart(cluster.pbx));
     assert!(cluster.server("pbx").is_on && cluster.state().open_tasks().next().is_none());
 }

@@ -22,7 +22,7 @@ impl Cluster {
 #[test]
 fn a_late_repeated_or_foreign_report_changes_nothing() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     let task = cluster.task().id;
     let steps = cluster.task().steps().to_vec();
     for due in &steps {
@@ -62,7 +62,7 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
 #[test]
 fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.work_until(Some(Step::Send));
     let [Action::Transfer(sent), Action::Request(EngineRequest::Start(start, _), _)] =
         &cluster.actions(ONE)[..]
@@ -85,11 +85,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     cluster.replicate();
     let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else { panic!() };
     assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
-    cluster.grant(ComputeCommand::Change(
-        cluster.pbx,
-        ServerChange { grace_seconds: Some(5), ..ServerChange::default() },
-        Vec::new(),
-    ));
+    cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { grace_seconds: Some(5), ..ServerChange::default() }, options: Vec::new() });
     cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
     let waits = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
@@ -108,7 +104,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
 fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.report(ONE, Report::Capabilities(Some(capabilities()), 0));
+    cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 0 });
     cluster.lose(ONE);
     cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
     cluster.order(CommandBody::MarkHostActive { host: ONE });
@@ -130,7 +126,7 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
 fn a_takeover_starts_a_stopped_server_without_waiting() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
     let server = cluster.pbx;
     let generation = cluster.server("pbx").generation;
     cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Stopped(None) });
@@ -173,7 +169,7 @@ fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
 #[test]
 fn a_removed_host_gets_no_server() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
     cluster.work_until(Some(Step::MakeVolume));
     assert!(cluster.world.submit(CommandBody::RemoveHost { host: ONE }).is_err());
     cluster.order(CommandBody::RemoveHost { host: TWO });
@@ -185,12 +181,12 @@ fn a_removed_host_gets_no_server() {
 #[test]
 fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service() {
     let mut cluster = Cluster::new();
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
-    cluster.grant(ComputeCommand::Move(cluster.pbx, None));
+    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: None });
     assert_eq!(cluster.state().host_with_blocking_leftover(&cluster.task()), Some(ONE));
     cluster.world.pass(31);
     assert_eq!(cluster.due(), []);
-    cluster.report(ONE, Report::Capabilities(None, 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 });
     cluster.due();
     assert_eq!(cluster.failure(), Some(ProblemCode::EnginesUnreachable));
 }
@@ -199,7 +195,7 @@ fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service(
 fn a_restore_test_goes_on_when_its_server_is_deleted() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(ComputeCommand::RestoreTestOnHost(cluster.pbx, TWO));
+    cluster.grant(ComputeCommand::RestoreTestOnHost { server: cluster.pbx, host: TWO });
     cluster.work_until(Some(Step::Try));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.answer(Ok(Output::Done));

@@ -14,8 +14,8 @@ fn with_customer(quota_gib: u64) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
     cluster
-        .grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Disk, Some(quota_gib * GIB))]));
-    cluster.complete(ComputeCommand::Create(new_in("acme", "a"), vec![ServerOption::Disk(GIB)], None));
+        .grant(ComputeCommand::SetQuotas { customer: "acme".to_owned(), quotas: vec![(Resource::Disk, Some(quota_gib * GIB))] });
+    cluster.complete(ComputeCommand::Create { server: new_in("acme", "a"), options: vec![ServerOption::Disk(GIB)], setup: None });
     let id = cluster.server("a").id;
     (cluster, id)
 }
@@ -77,7 +77,7 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
         found(7, 7, &spec),
         FoundRecoveryPoint { taken_at: cluster.world.now.after(Duration::from_secs(1)), ..found(8, 8, &spec) },
     ];
-    cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints(main_pool(ONE), copies)));
+    cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints { pool: main_pool(ONE), points: copies }));
     let owners =
         [7, 8].map(|id| cluster.state().points_of(ServerId::new([id; 16]))[0].profile.customer.clone());
     assert_eq!(owners, [SYSTEM, "acme"]);
@@ -98,7 +98,7 @@ fn a_snapshot_counts_whole_and_one_that_does_not_fit_is_removed_again() {
     let (mut cluster, a) = with_customer(2);
     cluster.act_as("partition-admin", &["acme"]);
     for label in ["fits", "too-large"] {
-        cluster.grant(ComputeCommand::Snapshot(a, label.to_owned()));
+        cluster.grant(ComputeCommand::Snapshot { server: a, label: label.to_owned() });
         assert!(matches!(
             cluster.state().measurement_for(&cluster.task()),
             Some(EngineRequest::Measure { .. })
@@ -125,17 +125,17 @@ fn a_volume_counts_with_its_real_size() {
     assert!(cluster.why_failed().contains("the volume has 5 GiB") && cluster.state().named("b").is_none());
 
     let host = cluster.server("a").place.host;
-    assert_eq!(cluster.report(host, Report::VolumeSize(a, GIB + 9)), []);
-    cluster.report(host, Report::VolumeSize(a, 3 * GIB));
+    assert_eq!(cluster.report(host, Report::VolumeSize { server: a, bytes: GIB + 9 }), []);
+    cluster.report(host, Report::VolumeSize { server: a, bytes: 3 * GIB });
     cluster.refuse(clone_of(a, "b"), "quota_exceeded", "it uses 3 GiB");
-    cluster.report(host, Report::VolumeSize(a, 9));
+    cluster.report(host, Report::VolumeSize { server: a, bytes: 9 });
     assert_eq!(disk_used(&cluster), GIB);
 }
 
 #[test]
 fn a_customers_check_counts_while_it_runs_and_a_server_has_one_at_a_time() {
     let (mut cluster, a) = with_customer(9);
-    cluster.complete(ComputeCommand::Snapshot(a, "one".to_owned()));
+    cluster.complete(ComputeCommand::Snapshot { server: a, label: "one".to_owned() });
     let check = ComputeCommand::RestoreTest(cluster.state().points_of(a)[0].id);
     cluster.act_as("partition-admin", &["acme"]);
     cluster.grant(check.clone());
@@ -160,10 +160,7 @@ fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
     };
     assert_eq!(limits(&cluster, "b"), [Some(10), None, None]);
 
-    let set = ComputeCommand::Customer(
-        "acme".to_owned(),
-        CustomerCommand::SetLimits(vec![ServerOption::Bandwidth(0), ServerOption::Io(5)]),
-    );
+    let set = ComputeCommand::Customer { name: "acme".to_owned(), command: CustomerCommand::SetLimits(vec![ServerOption::Bandwidth(0), ServerOption::Io(5)]) };
     assert!(cluster.ask(set.clone()).is_err());
     let customer = cluster.credential.take();
     cluster.grant(set);
@@ -179,11 +176,7 @@ fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
 fn a_suspension_unplugs_and_waits_no_longer_than_the_provider_has_allowed() {
     let (mut cluster, a) = with_customer(9);
     let grace = |seconds| {
-        ComputeCommand::Change(
-            a,
-            ServerChange { grace_seconds: Some(seconds), ..ServerChange::default() },
-            Vec::new(),
-        )
+        ComputeCommand::Change { server: a, change: ServerChange { grace_seconds: Some(seconds), ..ServerChange::default() }, options: Vec::new() }
     };
     cluster.grant(grace(90));
     cluster.act_as("partition-admin", &["acme"]);
@@ -192,9 +185,9 @@ fn a_suspension_unplugs_and_waits_no_longer_than_the_provider_has_allowed() {
     let unplugged = |cluster: &Cluster| {
         isolation(cluster.state(), cluster.server("a").place.host, ClusterPorts::default()).unplugged
     };
-    cluster.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::Suspend(String::new())));
+    cluster.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: CustomerCommand::Suspend(String::new()) });
     assert_eq!((unplugged(&cluster), cluster.server("a").stop_grace), (vec![a], 90));
-    cluster.grant(ComputeCommand::Customer("acme".to_owned(), CustomerCommand::Resume));
+    cluster.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: CustomerCommand::Resume });
     assert_eq!(unplugged(&cluster), []);
 }
 

@@ -31,11 +31,11 @@ pub(super) fn account(name: &str, echo_number: &str) -> TestCallSetting {
 
 impl Cluster {
     pub(super) fn call_by_hand(&mut self, call: TestCall) {
-        self.grant(ComputeCommand::TestCall(self.pbx, TestCallCommand::Record(call)));
+        self.grant(ComputeCommand::TestCall { server: self.pbx, command: TestCallCommand::Record(call) });
     }
 
     fn set_test_account(&self, setting: TestCallSetting) -> ComputeCommand {
-        ComputeCommand::TestCall(self.pbx, TestCallCommand::Set(setting))
+        ComputeCommand::TestCall { server: self.pbx, command: TestCallCommand::Set(setting) }
     }
 
     /// A host reports a call for the newest task.

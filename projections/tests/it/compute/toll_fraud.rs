@@ -10,7 +10,7 @@ fn learn(cluster: &mut Cluster, dialling: Dialling) {
     let server = cluster.server("pbx").clone();
     let known = cluster.state().dialling(server.id).map(|known| known.at).unwrap_or_default();
     let dialling = Dialling { at: known.after(std::time::Duration::from_secs(1)), ..dialling };
-    assert_eq!(cluster.report(server.place.host, Report::Dialling(server.id, Box::new(dialling))).len(), 1);
+    assert_eq!(cluster.report(server.place.host, Report::Dialling { server: server.id, dialling: Box::new(dialling) }).len(), 1);
 }
 
 fn confirmed_in_germany() -> Dialling {
@@ -26,7 +26,7 @@ fn somalia() -> TollStop {
 /// Whether the cluster takes the report.
 fn report_stop(cluster: &mut Cluster, stop: TollStop) -> bool {
     let server = cluster.server("pbx").clone();
-    !cluster.report(server.place.host, Report::TollStop(server.id, Box::new(stop))).is_empty()
+    !cluster.report(server.place.host, Report::TollStop { server: server.id, stop: Box::new(stop) }).is_empty()
 }
 
 pub(super) fn stop_somalia(cluster: &mut Cluster) -> bool {
@@ -113,7 +113,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     cluster.grant(choose(Some(RuleMode::Enforce)));
     assert_eq!(cluster.report(host, Report::Fraud(id)), []);
     let baseline = Box::new(CallBaseline { home: Country::read("DE"), ..CallBaseline::default() });
-    assert_eq!([0; 2].map(|_| cluster.report(host, Report::CallBaseline(id, baseline.clone())).len()), [1, 0]);
+    assert_eq!([0; 2].map(|_| cluster.report(host, Report::CallBaseline { server: id, baseline: baseline.clone() }).len()), [1, 0]);
     assert_eq!(cluster.report(host, Report::Fraud(id)), [], "the home that 0.3.0 has guessed is forgotten");
     learn(&mut cluster, Dialling { home: Country::read("DE"), ..Dialling::default() });
     cluster.grant(choose(None));

@@ -34,12 +34,12 @@ impl Cluster {
     }
 
     fn bring_back(&mut self, removed_at: Timestamp, name: &str) {
-        self.ask_about_acme(CustomerCommand::Undelete(removed_at, Some(name.to_owned())));
+        self.ask_about_acme(CustomerCommand::Undelete { removed_at, new_name: Some(name.to_owned()) });
     }
 
     fn hand_over(&mut self, server: ServerId, to: &str) {
         self.world.pass(60);
-        self.grant(ComputeCommand::Customer(to.to_owned(), CustomerCommand::TakeServer(server)));
+        self.grant(ComputeCommand::Customer { name: to.to_owned(), command: CustomerCommand::TakeServer(server) });
     }
 
     fn folder(&self, server: ServerId, customer: &str) -> Option<String> {
@@ -274,7 +274,7 @@ fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
     let meanwhile = cluster.world.now;
     cluster.world.pass(60);
     cluster.complete(ComputeCommand::Purge(other));
-    cluster.complete(ComputeCommand::Undelete(server, None));
+    cluster.complete(ComputeCommand::Undelete { server, new_name: None });
     assert_eq!(cluster.nic("a").addresses[0].address, address);
     assert!(!cluster.world.views.owners().systems(|customer| customer == "acme").had(address, meanwhile));
 }
@@ -288,7 +288,7 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     assert_ne!(of_bank, "acme");
     assert_eq!(cluster.folder(server, "acme"), Some(acme()));
 
-    let read = || ComputeCommand::ReadCalls(vec![RecordedSystem::Server(server)], false);
+    let read = || ComputeCommand::ReadCalls { systems: vec![RecordedSystem::Server(server)], with_messages: false };
     cluster.act_as("partition-admin", &["acme"]);
     let noted = CallsRead { system: "a".to_owned(), customer: acme(), has_messages: false };
     let mut events = cluster.grant(read());

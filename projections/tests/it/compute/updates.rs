@@ -4,11 +4,7 @@ use super::*;
 
 pub(super) fn order(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
     let words = Sealed { key: SecretId::new([7; 16]), bytes: Vec::new() };
-    BatchCommand::Update(
-        UpdateCommand { program: program.to_owned(), words, at_once, timeout_seconds: 60 },
-        600,
-        servers,
-    )
+    BatchCommand::Update { command: UpdateCommand { program: program.to_owned(), words, at_once, timeout_seconds: 60 }, idle_seconds: 600, servers }
 }
 
 pub(super) fn ran(code: u8) -> Result<Output, Problem> {
@@ -79,7 +75,7 @@ fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
     assert_eq!(cluster.state().open_tasks().count(), 2);
 
     cluster.grant(ComputeCommand::Batch(BatchCommand::Cancel(cluster.batch().order.batch)));
-    cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before-update-9".to_owned()));
+    cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before-update-9".to_owned() });
     let kept = |cluster: &Cluster| {
         [1, 9].map(|candidate| cluster.state().labelled(cluster.pbx, &format!("before-update-{candidate}")).is_some())
     };

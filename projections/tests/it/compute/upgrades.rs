@@ -27,7 +27,7 @@ fn began_at(level: u32) -> Cluster {
     }
     lead(&mut cluster);
     for host in HOSTS {
-        cluster.report(host, Report::Capabilities(Some(capabilities()), 20));
+        cluster.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
         cluster.promise(host, None);
     }
     cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
@@ -99,14 +99,14 @@ fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_cal
     let with_nat = |name, range| {
         let services = NetworkServices { has_nat: true, ..NetworkServices::default() };
         let network = ServerNetwork { bridge: format!("pal-{name}"), ..network(name, range, SYSTEM) };
-        ComputeCommand::AddNetwork(network, services, NetworkPolicy::default())
+        ComputeCommand::AddNetwork { network, services, policy: NetworkPolicy::default() }
     };
     let guard = |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
     let mut cluster = began_at(17);
     cluster.grant(with_nat("used", "10.2.0.0/24"));
     cluster.grant(with_nat("unused", "10.3.0.0/24"));
     let request = NicRequest { network: Some("used".to_owned()), ..NicRequest::default() };
-    cluster.grant(ComputeCommand::AddAddress(cluster.pbx, request));
+    cluster.grant(ComputeCommand::AddAddress { server: cluster.pbx, request });
     assert_eq!(guard(&cluster).servers, [], "nothing could be opened yet");
 
     upgrade(&mut cluster);
@@ -125,10 +125,10 @@ fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() 
     upgrade(&mut cluster);
     let guest = cluster.state().addresses().next().unwrap();
     let uses =
-        |service: &str| Report::PublicAddresses(Vec::new(), Some(vec![(guest, service.parse().unwrap())]));
+        |service: &str| Report::PublicAddresses { addresses: Vec::new(), services_in_use: Some(vec![(guest, service.parse().unwrap())]) };
     for host in HOSTS {
         assert!(!cluster.state().awaits_services_in_use(ONE), "the addresses of a host are unknown");
-        cluster.report(host, Report::PublicAddresses(Vec::new(), None));
+        cluster.report(host, Report::PublicAddresses { addresses: Vec::new(), services_in_use: None });
     }
     assert!(cluster.state().awaits_services_in_use(ONE));
 
@@ -146,7 +146,7 @@ fn what_a_person_chose_stays() {
     raise(&mut cluster, 17);
     let off = DefaultsChange { copy_every: Some(ReplicationInterval::Off), ..DefaultsChange::default() };
     cluster.grant(ComputeCommand::SetDefaults(off));
-    let majority = RoutingCommand::SetFence("lan".to_owned(), NetworkFence::Majority);
+    let majority = RoutingCommand::SetFence { network: "lan".to_owned(), fence: NetworkFence::Majority };
     cluster.grant(ComputeCommand::Routing(majority));
 
     assert_eq!(upgrade(&mut cluster), [Kind::SettingsChanged], "only the scope was not chosen");
@@ -241,7 +241,7 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     let mut cluster = began_at(17);
     let mut offer = capabilities();
     offer.templates[0].name = "asterisk".to_owned();
-    cluster.report(ONE, Report::Capabilities(Some(offer), 20));
+    cluster.report(ONE, Report::Capabilities { capabilities: Some(offer), lease_seconds: 20 });
     let names = ["plain", "declined", "stopped", "pbx"];
     for name in &names[..3] {
         let new = NewServer::named(name, Source::Template("asterisk".to_owned()));
@@ -252,7 +252,7 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     let mut log = cluster.grant(set_option(declined, ServerOption::RestartWhenSilent(true)));
     log.extend(cluster.grant(set_option(declined, ServerOption::RestartWhenSilent(false))));
     let stopped = cluster.server("stopped").id;
-    cluster.grant(ComputeCommand::Stop(stopped, None));
+    cluster.grant(ComputeCommand::Stop { server: stopped, grace_seconds: None });
     let restarts = |cluster: &Cluster| {
         names.map(|name| ServerOption::restart_when_silent(&cluster.server(name).profile.options) == Some(&true))
     };
@@ -270,7 +270,7 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     assert_eq!(lead(&mut cluster), [], "it may be silent");
     let now = cluster.world.now;
     let serves = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
-    cluster.report(ONE, Report::Serves(stopped, serves));
+    cluster.report(ONE, Report::Serves { server: stopped, report: serves });
     assert_eq!(lead(&mut cluster), [Kind::ServerChanged]);
 
     cluster.grant(set_option(stopped, ServerOption::RestartWhenSilent(false)));

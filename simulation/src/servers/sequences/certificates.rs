@@ -29,7 +29,7 @@ impl World {
         self.ask(
             side,
             &line,
-            ComputeCommand::Certificate(CertificateCommand::Add(name.clone(), Some(server.id))),
+            ComputeCommand::Certificate(CertificateCommand::Add { name: name.clone(), server: Some(server.id) }),
         )
         .ok()?;
         self.note_name((side, server.id), name);

@@ -342,7 +342,7 @@ impl Cluster {
         for (host, id) in
             Vec::from_iter(self.state().servers().filter(is_news).map(|server| (server.place.host, server.id)))
         {
-            self.report_from(host, Report::SipAnswered(id, DEFAULT_SIP_PORT));
+            self.report_from(host, Report::SipAnswered { server: id, port: DEFAULT_SIP_PORT });
         }
     }
 

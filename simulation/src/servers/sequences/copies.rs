@@ -95,7 +95,7 @@ impl World {
         let point =
             choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Replica(_)))?;
         let command = match choice.chance(500) {
-            true => ComputeCommand::RestoreTestOnHost(point.server, point.place.host),
+            true => ComputeCommand::RestoreTestOnHost { server: point.server, host: point.place.host },
             false => ComputeCommand::RestoreTest(point.id),
         };
         self.ask(Side::Source, &format!("server drill {}", describe(&point)), command).ok()
@@ -156,14 +156,14 @@ impl World {
 
     pub(super) fn remove_dataset(&mut self, choice: &mut Choice) -> Option<()> {
         let name = choice.among(self.source.state().datasets(), |dataset| dataset.name.clone())?.name.clone();
-        let command = ComputeCommand::RemoveDataset(name.clone(), name != REPOSITORY);
+        let command = ComputeCommand::RemoveDataset { name: name.clone(), with_backups: name != REPOSITORY };
         self.ask(Side::Source, &format!("backup dataset remove {name}"), command).ok()
     }
 
     pub(super) fn add_pool(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |_| true)?;
         let grow =
-            ComputeCommand::ChangePool(PoolRef { host, pool: POOL.to_owned() }, PoolChange::Grow(1 << 30));
+            ComputeCommand::ChangePool { pool: PoolRef { host, pool: POOL.to_owned() }, change: PoolChange::Grow(1 << 30) };
         let (verb, command) = if choice.chance(500) { ("init", users::pool(host)) } else { ("grow", grow) };
         self.ask(Side::Source, &format!("storage {verb} --host h{host}"), command).ok()
     }
@@ -202,7 +202,7 @@ impl World {
     }
 
     pub(super) fn take_over_at_site(&mut self, words: &str, id: ServerId, point: Option<RecoveryPointId>) -> Option<()> {
-        let command = ComputeCommand::Remote(RemoteCommand::TakeOver(id, point));
+        let command = ComputeCommand::Remote(RemoteCommand::TakeOver { server: id, point });
         self.ask(Side::Site, &format!("site takeover main {words}"), command).ok()?;
         self.note_takeover_at_site(id);
         Some(())
@@ -237,8 +237,8 @@ impl World {
         let keep_none = SourceChange { keep_days: Some(0), ..SourceChange::default() };
         let (line, command) = match choice.prng.below(3) {
             0 => return self.end_pairing_at_source().ok(),
-            1 => ("site set main --keep-days 0", RemoteCommand::ChangeSource(SOURCE.to_owned(), keep_none)),
-            _ => ("site remove main", RemoteCommand::RemoveSite(SOURCE.to_owned(), choice.chance(300))),
+            1 => ("site set main --keep-days 0", RemoteCommand::ChangeSource { name: SOURCE.to_owned(), change: keep_none }),
+            _ => ("site remove main", RemoteCommand::RemoveSite { name: SOURCE.to_owned(), with_points: choice.chance(300) }),
         };
         self.ask(Side::Site, line, ComputeCommand::Remote(command)).ok()?;
         self.note_pairing();
@@ -252,7 +252,7 @@ impl World {
         self.ask(
             Side::Source,
             "site remove offsite",
-            ComputeCommand::Remote(RemoteCommand::RemoveSite(SITE.to_owned(), false)),
+            ComputeCommand::Remote(RemoteCommand::RemoveSite { name: SITE.to_owned(), with_points: false }),
         )?;
         self.note_pairing();
         Ok(())

@@ -39,7 +39,7 @@ impl World {
     pub(super) fn set_fence(&mut self, choice: &mut Choice) -> Option<()> {
         self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
         let fence = if choice.chance(650) { NetworkFence::Gateway } else { NetworkFence::Majority };
-        let command = ComputeCommand::Routing(RoutingCommand::SetFence("lan".to_owned(), fence));
+        let command = ComputeCommand::Routing(RoutingCommand::SetFence { network: "lan".to_owned(), fence });
         self.ask(Side::Source, &format!("network set lan --fence {}", fence.name()), command).ok()?;
         let since = self.judge.plain.gateway_since.unwrap_or(self.now);
         self.judge.plain.gateway_since = (fence == NetworkFence::Gateway).then_some(since);

@@ -171,12 +171,12 @@ impl World {
 
     pub(super) fn drain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self.busy_host(choice)?;
-        self.ask(Side::Source, &format!("host drain h{host}"), ComputeCommand::Drain(host, 10)).ok()
+        self.ask(Side::Source, &format!("host drain h{host}"), ComputeCommand::Drain { host, idle_seconds: 10 }).ok()
     }
 
     pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| self.source.state().is_draining(host))?;
-        self.ask(Side::Source, &format!("host undrain h{host}"), ComputeCommand::Undrain(host, 10)).ok()
+        self.ask(Side::Source, &format!("host undrain h{host}"), ComputeCommand::Undrain { host, idle_seconds: 10 }).ok()
     }
 
     pub(super) fn remove_host(&mut self, choice: &mut Choice) -> Option<()> {

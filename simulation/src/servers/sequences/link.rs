@@ -63,13 +63,13 @@ impl World {
         let invitation =
             NewInvitation { name, id: PAIRING, key: secret(), secret_hash, host, customer: None, policy };
         let pairing = Pairing { id: PAIRING, key: secret(), pin, address: "site:7100".to_owned() };
-        let map = RemoteCommand::MapNetwork(SOURCE.to_owned(), "lan".to_owned(), Some("lan".to_owned()));
+        let map = RemoteCommand::MapNetwork { source: SOURCE.to_owned(), network: "lan".to_owned(), local_network: Some("lan".to_owned()) };
         if self
             .ask(Side::Site, "site invite main", ComputeCommand::Remote(RemoteCommand::Invite(invitation)))
             .is_ok()
         {
             drop(self.site.report(RemoteReport::Paired { site: SOURCE.to_owned(), secret_hash, pin }));
-            let add = RemoteCommand::AddSite(SITE.to_owned(), pairing);
+            let add = RemoteCommand::AddSite { name: SITE.to_owned(), pairing };
             drop(self.ask(Side::Source, "site add offsite", ComputeCommand::Remote(add)));
             drop(self.ask(Side::Site, "site map main lan --to lan", ComputeCommand::Remote(map)));
         }

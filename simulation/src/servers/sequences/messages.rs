@@ -22,14 +22,14 @@ impl World {
         let servers = state.sent_to(SITE).iter().filter(|id| only.is_none_or(|only| only == **id));
         let told = servers.map(|id| state.report_for_sites(accounts, *id)).collect();
         for part in self.site.state().unrecorded_from_source(SOURCE, told) {
-            drop(self.site.report(RemoteReport::ServersReported(SOURCE.to_owned(), part)));
+            drop(self.site.report(RemoteReport::ServersReported { source: SOURCE.to_owned(), servers: part }));
         }
     }
 
     pub(super) fn hear_of_power_at_site(&mut self) {
         let news = self.source.state().unrecorded_from_site(SITE, &self.site.state().power_for_source(SOURCE));
         if !news.is_empty() {
-            drop(self.source.report(RemoteReport::PowerAtSite(SITE.to_owned(), news)));
+            drop(self.source.report(RemoteReport::PowerAtSite { site: SITE.to_owned(), servers: news }));
         }
     }
 }
@@ -75,12 +75,12 @@ pub(super) fn registers(definition: &RunConfig) -> bool {
 
 pub(super) fn set_trunks(id: ServerId, is_on: bool) -> ComputeCommand {
     let trunks = if is_on { Trunks::On } else { Trunks::Off };
-    ComputeCommand::Change(id, ServerChange::default(), vec![ServerOption::Trunks(trunks)])
+    ComputeCommand::Change { server: id, change: ServerChange::default(), options: vec![ServerOption::Trunks(trunks)] }
 }
 
 pub(super) fn restrict(id: ServerId) -> ComputeCommand {
     let home = ServerOption::HomeCountry(HomeCountry(Country::read("DE")));
-    ComputeCommand::Change(id, ServerChange::default(), vec![ServerOption::HomeOnly(true), home])
+    ComputeCommand::Change { server: id, change: ServerChange::default(), options: vec![ServerOption::HomeOnly(true), home] }
 }
 
 pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> ComputeCommand {
@@ -129,5 +129,5 @@ pub(super) fn import(new: IncomingServer, original: ServerId, with_trunks: bool)
 }
 
 pub(super) fn fail_back(id: ServerId, to: Option<HostId>) -> ComputeCommand {
-    ComputeCommand::Remote(to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo(id, to)))
+    ComputeCommand::Remote(to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo { server: id, host: to }))
 }

@@ -23,12 +23,7 @@ impl World {
             network.name,
             on_move.as_deref().unwrap_or_default()
         );
-        let add = RoutingCommand::AddNetwork(
-            network,
-            Default::default(),
-            Default::default(),
-            NewRouting { is_routed: true, on_move },
-        );
+        let add = RoutingCommand::AddNetwork { network, services: Default::default(), policy: Default::default(), routing: NewRouting { is_routed: true, on_move } };
         self.ask(side, &line, ComputeCommand::Routing(add)).ok()
     }
 
@@ -77,7 +72,7 @@ impl World {
         self.ask(
             Side::Source,
             &line,
-            ComputeCommand::Routing(RoutingCommand::AddForward(server.id, forward, Some(PUBLIC))),
+            ComputeCommand::Routing(RoutingCommand::AddForward { server: server.id, forward, address: Some(PUBLIC) }),
         )
         .ok()?;
         self.note_forwards(server.id);
@@ -93,7 +88,7 @@ impl World {
             server.profile.name,
             at.map(|at| format!(" --at {at}")).unwrap_or_default()
         );
-        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::MoveForwards(server.id, at)))
+        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::MoveForwards { server: server.id, address: at }))
             .ok()?;
         self.note_forwards(server.id);
         Some(())
@@ -105,7 +100,7 @@ impl World {
         let change =
             PortsChange { close: vec![(Protocol::Tcp, PortRange::single(port))], ..PortsChange::default() };
         let line = format!("server ports {} --close {port}/tcp --confirm", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::ChangePorts(server.id, change)))
+        self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::ChangePorts { server: server.id, change }))
             .ok()?;
         self.note_closed_port((Side::Source, server.id), port);
         Some(())
@@ -116,7 +111,7 @@ impl World {
         let forward = *own.outside.forwards.first()?;
         let line = format!("server forward remove {} {forward}", server.profile.name);
         let id = server.id;
-        let remove = RoutingCommand::RemoveForward(server.id, forward.protocol, forward.ports);
+        let remove = RoutingCommand::RemoveForward { server: server.id, protocol: forward.protocol, ports: forward.ports };
         self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()?;
         self.note_forwards(id);
         Some(())

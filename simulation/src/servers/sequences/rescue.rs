@@ -139,7 +139,7 @@ impl World {
                 drop(self.ask(
                     Side::Source,
                     &format!("host undrain h{host}"),
-                    ComputeCommand::Undrain(host, 0),
+                    ComputeCommand::Undrain { host, idle_seconds: 0 },
                 ));
             }
         }

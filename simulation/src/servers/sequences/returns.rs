@@ -66,7 +66,7 @@ impl World {
         for (id, pool) in volumes.into_iter().filter(|_| !is_new_member || choice.chance(400)) {
             if self.server((Side::Source, id)).is_some_and(|server| server.place.host != host) {
                 let line = format!("storage adopt finds a volume of {}", self.name((Side::Source, id)));
-                drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind(PoolRef { host, pool }, id)));
+                drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind { pool: PoolRef { host, pool }, server: id }));
             }
         }
         Some(())
@@ -81,7 +81,7 @@ impl World {
             let forward =
                 Forward { protocol: Protocol::Udp, ports: PortRange::single(5_080), to_port: 5_060 };
             let line = format!("server forward add {} --at {old}", server.profile.name);
-            let add = RoutingCommand::AddForward(server.id, forward, Some(old));
+            let add = RoutingCommand::AddForward { server: server.id, forward, address: Some(old) };
             drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
         }
         let [network, own] = choice.prng.bytes::<2>();
@@ -101,7 +101,7 @@ impl World {
         self.ask(
             Side::Source,
             &format!("storage {verb} --host h{}", place.host),
-            ComputeCommand::ChangePool(place, change),
+            ComputeCommand::ChangePool { pool: place, change },
         )
         .ok()
     }
@@ -128,7 +128,7 @@ impl World {
         self.ask(
             Side::Source,
             &format!("server undelete {} --as {name}", then.name),
-            ComputeCommand::Undelete(id, new),
+            ComputeCommand::Undelete { server: id, new_name: new },
         )
         .ok()?;
         // A server that two clusters know comes back as a copy.
@@ -172,7 +172,7 @@ impl World {
         if choice.chance(200) {
             return self.ask_about_customer(&name, "purge", CustomerCommand::Purge(Some(removed_at)));
         }
-        self.ask_about_customer(&name, "undelete", CustomerCommand::Undelete(removed_at, None))?;
+        self.ask_about_customer(&name, "undelete", CustomerCommand::Undelete { removed_at, new_name: None })?;
         self.note_suspension(&name, customer.suspension.is_some());
         Some(())
     }

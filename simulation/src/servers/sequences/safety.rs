@@ -31,7 +31,7 @@ impl World {
         let server = choice.server(self, Side::Source, |_| true)?;
         let option = users::safety(&mut choice.prng, self.source.state())?;
         let line = format!("server set {} {option:?}", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Change(server.id, ServerChange::default(), vec![option]))
+        self.ask(Side::Source, &line, ComputeCommand::Change { server: server.id, change: ServerChange::default(), options: vec![option] })
             .ok()?;
         self.exempt_moves(Some(server.id), Exemption::CopiesChanged);
         Some(())
@@ -105,7 +105,7 @@ impl World {
         let moves = self.source.state().balance().into_iter().map(|(server, to, _)| (server.id, to));
         for (id, to) in Vec::from_iter(moves) {
             let line = format!("host balance: {} to h{to}", self.name((Side::Source, id)));
-            drop(self.ask(Side::Source, &line, ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), 20)));
+            drop(self.ask(Side::Source, &line, ComputeCommand::WhenIdle { server: id, work: IdleWork::Move(Some(to)), idle_seconds: 20 }));
         }
         Some(())
     }

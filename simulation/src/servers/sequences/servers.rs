@@ -143,7 +143,7 @@ impl World {
         self.ask(
             side,
             &format!("server export {}", server.profile.name),
-            ComputeCommand::Enter(server.id, GuestAccess::Export(None)),
+            ComputeCommand::Enter { server: server.id, access: GuestAccess::Export(None) },
         )
         .ok()?;
         self.archive =
@@ -184,7 +184,7 @@ impl World {
         self.ask(
             side,
             &format!("server set {} {line}", server.profile.name),
-            ComputeCommand::Change(server.id, change, Vec::new()),
+            ComputeCommand::Change { server: server.id, change, options: Vec::new() },
         )
         .ok()?;
         self.note_change((side, server.id));
@@ -198,7 +198,7 @@ impl World {
         let allowed = AllowedAddresses(Vec::from_iter(Some(one).filter(|_| choice.chance(850))));
         let line = format!("server set {} --allow-address '{allowed}'", server.profile.name);
         let options = vec![ServerOption::AllowedAddresses(allowed)];
-        self.ask(side, &line, ComputeCommand::Change(server.id, ServerChange::default(), options)).ok()?;
+        self.ask(side, &line, ComputeCommand::Change { server: server.id, change: ServerChange::default(), options }).ok()?;
         self.note_sharing((side, server.id), one);
         Some(())
     }
@@ -209,11 +209,11 @@ impl World {
         let own = server.profile.addresses().next().map(|address| address.address);
         let new = nic.address.map(|address| address.to_string()).unwrap_or_default();
         let (line, command) = match (own, choice.prng.below(3)) {
-            (Some(address), 0) => (format!("remove {address}"), ComputeCommand::RemoveAddress(server.id, address)),
+            (Some(address), 0) => (format!("remove {address}"), ComputeCommand::RemoveAddress { server: server.id, address }),
             (Some(address), 1) => {
-                (format!("change {address} {new}"), ComputeCommand::ChangeAddress(server.id, address, nic))
+                (format!("change {address} {new}"), ComputeCommand::ChangeAddress { server: server.id, address, request: nic })
             }
-            _ => (format!("add {new}"), ComputeCommand::AddAddress(server.id, nic)),
+            _ => (format!("add {new}"), ComputeCommand::AddAddress { server: server.id, request: nic }),
         };
         self.ask(side, &format!("server address {} {line}", server.profile.name), command).ok()?;
         self.note_change((side, server.id));
@@ -263,7 +263,7 @@ impl World {
 
     pub(super) fn stop(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        self.ask(side, &format!("server stop {}", server.profile.name), ComputeCommand::Stop(server.id, None))
+        self.ask(side, &format!("server stop {}", server.profile.name), ComputeCommand::Stop { server: server.id, grace_seconds: None })
             .ok()?;
         // The stop of a server that something else has stopped says nothing about later.
         let is_taken_over = self.state(side).takeover_of(&server).is_some();
@@ -289,7 +289,7 @@ impl World {
         self.ask(
             side,
             &format!("server {work:?} {} --when-idle", server.profile.name),
-            ComputeCommand::WhenIdle(server.id, work, 20),
+            ComputeCommand::WhenIdle { server: server.id, work, idle_seconds: 20 },
         )
         .ok()?;
         if !matches!(work, IdleWork::Move(_)) {
@@ -312,7 +312,7 @@ impl World {
                 && state.taken_over_by(*id).is_none()
         };
         let free = Vec::from_iter(servers.iter().copied().filter(is_free));
-        let order = BatchCommand::Order(BatchWork { action, to: None, idle_seconds: None }, servers);
+        let order = BatchCommand::Order { work: BatchWork { action, to: None, idle_seconds: None }, servers };
         self.ask(side, &format!("batch: {} all", action.name()), ComputeCommand::Batch(order)).ok()?;
         if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
             free.iter().for_each(|id| self.desired_power((side, *id), DesiredPower::Unknown));
@@ -320,7 +320,7 @@ impl World {
         let line = format!("server stop {}", one.profile.name);
         if choice.chance(500)
             && free.contains(&one.id)
-            && self.ask(side, &line, ComputeCommand::Stop(one.id, None)).is_ok()
+            && self.ask(side, &line, ComputeCommand::Stop { server: one.id, grace_seconds: None }).is_ok()
         {
             self.desired_power((side, one.id), DesiredPower::Off);
         }
@@ -336,7 +336,7 @@ impl World {
         let servers = self.source.state().servers().map(|server| server.id).collect();
         let words = Sealed { key: Default::default(), bytes: Vec::new() };
         let command = UpdateCommand { program, words, at_once: 2, timeout_seconds: 60 };
-        self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update(command, 20, servers)))
+        self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update { command, idle_seconds: 20, servers }))
             .ok()?;
         if choice.chance(400) {
             (0..4 + choice.prng.below(56)).for_each(|_| self.pass());
@@ -369,7 +369,7 @@ impl World {
         self.ask(
             Side::Source,
             &format!("server {line} {}", server.profile.name),
-            ComputeCommand::Move(server.id, to),
+            ComputeCommand::Move { server: server.id, to },
         )
         .ok()
     }
@@ -378,7 +378,7 @@ impl World {
         let server = choice.server(self, Side::Source, |server| server.profile.engine == EngineKind::Qemu)?;
         let to = choice.host(self, |host| host != server.place.host)?;
         let line = format!("server move --live --to h{to} {}", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::MoveLive(server.id, to)).ok()
+        self.ask(Side::Source, &line, ComputeCommand::MoveLive { server: server.id, to }).ok()
     }
 
     pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
@@ -420,7 +420,7 @@ impl World {
         self.ask(
             side,
             &format!("server snapshot {} {label}", server.profile.name),
-            ComputeCommand::Snapshot(server.id, label),
+            ComputeCommand::Snapshot { server: server.id, label },
         )
         .ok()
     }
@@ -431,7 +431,7 @@ impl World {
         let SnapshotPurpose::Labelled(label) = point.purpose.clone() else { return None };
         let line = format!("server snapshot --remove {}", describe(&point));
         let data = self.contents(Side::Source, &point);
-        self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.server, label)).ok()?;
+        self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot { server: point.server, label }).ok()?;
         self.give_up(data.as_slice(), None);
         Some(())
     }
@@ -452,7 +452,7 @@ impl World {
         self.ask(
             Side::Source,
             &format!("server cp --from {}", describe(&point)),
-            ComputeCommand::Enter(point.server, access),
+            ComputeCommand::Enter { server: point.server, access },
         )
         .ok()?;
         self.give_up_left_behind(Side::Source, &point);
@@ -498,7 +498,7 @@ impl World {
         self.ask(
             Side::Source,
             &format!("customer {line} {name}"),
-            ComputeCommand::Customer(name.to_owned(), command),
+            ComputeCommand::Customer { name: name.to_owned(), command },
         )
         .ok()
     }

@@ -47,7 +47,7 @@ impl World {
         let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;
         let line = format!("server move {} --to h{host} --pool {pool}", server.profile.name);
         let deadline = choice.chance(100).then_some(20);
-        self.ask(Side::Source, &line, ComputeCommand::MoveToPool(server.id, PoolRef { host, pool }, deadline))
+        self.ask(Side::Source, &line, ComputeCommand::MoveToPool { server: server.id, to: PoolRef { host, pool }, idle_seconds: deadline })
             .ok()
     }
 

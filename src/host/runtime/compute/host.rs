@@ -220,7 +220,7 @@ impl EngineHost {
             let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal).await.map_err(|_| "no lease was renewed")?;
             renewal.map_err(|problem| problem.detail)?;
         }
-        self.report(Report::Capabilities(capabilities, lease)).await
+        self.report(Report::Capabilities { capabilities, lease_seconds: lease }).await
     }
 
     /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or

@@ -100,7 +100,7 @@ impl IsolationTask {
         if is_known && in_use.is_none() {
             return Ok(());
         }
-        self.engines.report(Report::PublicAddresses(found, in_use)).await
+        self.engines.report(Report::PublicAddresses { addresses: found, services_in_use: in_use }).await
     }
 
     async fn services_in_use(&self) -> Result<Option<Vec<(IpAddr, SocketAddr)>>, String> {

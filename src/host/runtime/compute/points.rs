@@ -92,7 +92,7 @@ impl BackgroundTask for SnapshotSizeTask {
         )
         .await
         {
-            drop(self.engines.report(Report::Measured(server, point, bytes)).await);
+            drop(self.engines.report(Report::Measured { server, point, bytes }).await);
         }
         BackgroundTaskOutcome::ok(Next::After(Self::PAUSE))
     }

@@ -134,10 +134,10 @@ impl EngineHost {
         let there = BTreeSet::from_iter(found.iter().map(|copy| copy.point));
         let new = Vec::from_iter(found.into_iter().filter(|copy| !known.contains(&copy.point)));
         for some in new.chunks(FoundRecoveryPoint::MAX) {
-            self.report_remote(RemoteReport::Found(dataset.clone(), some.to_vec())).await?;
+            self.report_remote(RemoteReport::Found { dataset: dataset.clone(), backups: some.to_vec() }).await?;
         }
         for some in Vec::from_iter(known.difference(&there).copied()).chunks(FoundRecoveryPoint::MAX) {
-            self.report_remote(RemoteReport::Missing(dataset.clone(), some.to_vec())).await?;
+            self.report_remote(RemoteReport::Missing { dataset: dataset.clone(), backups: some.to_vec() }).await?;
         }
         Ok(())
     }

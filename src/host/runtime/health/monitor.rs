@@ -243,7 +243,7 @@ impl ServiceMonitor {
             let Some(watched) = self.servers.get_mut(&id) else { continue };
             watched.watch.replied(reply);
             let port = watched.new_port.take().filter(|_| reply.is_alive());
-            poll.reports.extend(port.map(|port| Report::SipAnswered(id, port)));
+            poll.reports.extend(port.map(|port| Report::SipAnswered { server: id, port }));
         }
     }
 
@@ -295,7 +295,7 @@ impl ServiceMonitor {
         let gauges = own.map(|liveness| liveness.gauges).unwrap_or_default();
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
-        poll.reports.extend(restarts.then_some(Report::Silent(server.id, log_since)));
+        poll.reports.extend(restarts.then_some(Report::Silent { server: server.id, since: log_since }));
         poll.facts.servers.push(ServerFacts {
             id: server.id,
             condition,
@@ -314,7 +314,7 @@ impl ServiceMonitor {
         poll.reports.extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
         let recounted = compute.task_with_older_count(server, &back, now.wall);
-        poll.reports.extend(recounted.map(|task| Report::PhonesBack(task.id, back.clone())));
+        poll.reports.extend(recounted.map(|task| Report::PhonesBack { task: task.id, phones: back.clone() }));
         poll.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
     }
 
@@ -354,10 +354,7 @@ impl ServiceMonitor {
         let last_end = outages.last_end(server.id);
         let is_due = condition == Some(ServerCondition::Running);
         let report = watched.uptime.report(is_open, last_end, log_now.before(run)).filter(|_| is_due)?;
-        Some(Report::Serves(
-            server.id,
-            ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(server)), ..report },
-        ))
+        Some(Report::Serves { server: server.id, report: ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(server)), ..report } })
     }
 
     /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
@@ -443,7 +440,7 @@ impl ServiceMonitor {
         }
         let is_over = (serves && count.missing() == 0) || PhonesBack::WAIT <= run;
         let has_count = is_over && (compute.is_telephone_system(server) || 0 < count.phones);
-        Some(Report::PhonesBack(has_count.then(|| compute.task_without_count(server, now.wall))??.id, count))
+        Some(Report::PhonesBack { task: has_count.then(|| compute.task_without_count(server, now.wall))??.id, phones: count })
     }
 
     fn poll_systems(&self, blocks: Blocks<'_>, poll: &mut PollOutcome) {
@@ -493,7 +490,7 @@ impl ServiceMonitor {
             self.recording = Some(tokio::spawn(async move {
                 record(&host, changes).await;
                 for report in reports {
-                    if let Report::Silent(server, _) = report
+                    if let Report::Silent { server, .. } = report
                         && !sensors.gaps.stays_quiet(&engines, server).await
                     {
                         continue;

@@ -33,7 +33,7 @@ pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
     let table = (!folders.is_empty()).then(|| proc::mounts().ok()).flatten();
     let changes = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));
-        (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted(name.clone(), is_remote))
+        (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted { dataset: name.clone(), is_mounted: is_remote })
     });
     changes.collect()
 }

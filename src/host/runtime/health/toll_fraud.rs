@@ -93,13 +93,13 @@ impl TollWork {
                     .offer(Input::Observe(Observation { observed_at: now.wall, fact: note.into() }));
             }
             let RecordedSystem::Server(id) = system else { continue };
-            reports.extend(baseline.map(|baseline| Report::CallBaseline(id, Box::new(baseline))));
+            reports.extend(baseline.map(|baseline| Report::CallBaseline { server: id, baseline: Box::new(baseline) }));
             let dialling = dialling.filter(|_| views.compute.keeps_toll_stops());
-            reports.extend(dialling.map(|dialling| Report::Dialling(id, Box::new(dialling))));
+            reports.extend(dialling.map(|dialling| Report::Dialling { server: id, dialling: Box::new(dialling) }));
             let is_due = |server| views.compute.restriction(server, views.settings.current()).is_some();
             reports
                 .extend((is_fraud && views.compute.server(id).is_some_and(is_due)).then_some(Report::Fraud(id)));
-            reports.extend(stop.map(|stop| Report::TollStop(id, Box::new(stop))));
+            reports.extend(stop.map(|stop| Report::TollStop { server: id, stop: Box::new(stop) }));
             if orders != TollOrders::default() {
                 self.orders.entry(id).or_default().0.add(orders);
             }

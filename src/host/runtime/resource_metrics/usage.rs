@@ -165,7 +165,7 @@ impl UsageTask {
                 counters.iter().filter_map(|(id, other_counters)| Some((compute.server(*id)?, other_counters.volume_bytes?)));
             sizes
                 .find(|(server, bytes)| compute.is_size_unrecorded(server, *bytes))
-                .map(|(server, bytes)| Report::VolumeSize(server.id, bytes))
+                .map(|(server, bytes)| Report::VolumeSize { server: server.id, bytes })
         };
         if let Some(report) = changes {
             let command = CommandBody::compute(ComputeCommand::Report(report));

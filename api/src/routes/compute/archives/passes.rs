@@ -70,11 +70,11 @@ impl CommandSequence<'_> {
     }
 
     async fn change(&self, name: &str, change: ServerChange) -> Result<(), ApiError> {
-        self.submit(name, ComputeCommand::Change(self.server, change, Vec::new())).await
+        self.submit(name, ComputeCommand::Change { server: self.server, change, options: Vec::new() }).await
     }
 
     async fn snapshot(&self, label: &str) -> Result<(), ApiError> {
-        let command = ComputeCommand::Snapshot(self.server, label.to_owned());
+        let command = ComputeCommand::Snapshot { server: self.server, label: label.to_owned() };
         let started = start_task(self.app, &self.write.part_named(b"snapshot"), command).await?;
         let ended = await_task(self.app, started, TASK_WAIT).await;
         let failed = || {
@@ -98,13 +98,13 @@ impl CommandSequence<'_> {
         let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
         if let (None, Some(former)) = (wanted.address, arrival.address) {
             let request = NicRequest { address: Some(former), ..wanted.clone() };
-            let given = self.submit("former address", ComputeCommand::AddAddress(self.server, request)).await;
+            let given = self.submit("former address", ComputeCommand::AddAddress { server: self.server, request }).await;
             has_former = given.is_ok();
             notes.extend(refusal(&format!("it has not got its old address {former}"), given));
         }
         if wanted.address.is_none() && !has_former {
             // Unlike the former address, which the old machine still has, this one must be silent.
-            let command = CommandBody::compute(ComputeCommand::AddAddress(self.server, wanted.clone()));
+            let command = CommandBody::compute(ComputeCommand::AddAddress { server: self.server, request: wanted.clone() });
             let given = probes::submit(self.app, &self.write.part_named(b"address"), command).await;
             notes.extend(refusal("it has no address", given));
         }

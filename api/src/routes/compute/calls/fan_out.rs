@@ -324,10 +324,7 @@ async fn record(
     check_origin(&call.request.headers, app.auth.cookie())?;
     call.charge_audit_record()?;
     call.hide_body()?;
-    call.submit(CommandBody::compute(ComputeCommand::ReadCalls(
-        systems.iter().copied().collect(),
-        has_messages,
-    )))
+    call.submit(CommandBody::compute(ComputeCommand::ReadCalls { systems: systems.iter().copied().collect(), with_messages: has_messages }))
     .await?;
     let mut readings = lock(&app.audited_call_reads);
     let room = MAX_READINGS.saturating_sub(readings.len());

@@ -145,7 +145,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         let ids = || compute.points_from_site(id).map(|point| point.id);
         let point = point.as_ref().map(|typed| find_by_prefix("recovery point", ids(), typed)).transpose()?;
         let is_takeover = |task: &Task| matches!(task.work, TaskKind::Restore { .. });
-        Ok(follow_or(compute, id, is_takeover, RemoteCommand::TakeOver(id, point)))
+        Ok(follow_or(compute, id, is_takeover, RemoteCommand::TakeOver { server: id, point }))
     })
     .await?;
     if !answer.started.tasks.is_empty() {
@@ -229,7 +229,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         )?
     };
     let started = start_for_each((app, write), &chosen, |compute, id| {
-        let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo(id, to));
+        let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo { server: id, host: to });
         // A failback whose host has fallen silent gives way to another one.
         let is_stuck = compute
             .open_tasks()

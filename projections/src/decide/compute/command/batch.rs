@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BatchCommand {
     /// Do this work for these servers, in this order.
-    Order(BatchWork, Vec<ServerId>),
+    Order { work: BatchWork, servers: Vec<ServerId> },
     /// Leave the servers alone that still wait.
     Cancel(BatchId),
     /// Run this command in these servers. Each waits so many seconds for a moment without a call.
-    Update(UpdateCommand, u32, Vec<ServerId>),
+    Update { command: UpdateCommand, idle_seconds: u32, servers: Vec<ServerId> },
 }

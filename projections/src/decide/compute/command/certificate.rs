@@ -13,9 +13,9 @@ pub enum CertificateCommand {
     /// Use this account from now on.
     SetAccount(AcmeSet),
     /// Let a customer have certificates for these names, and no others.
-    GiveNames(String, Vec<String>),
+    GiveNames { customer: String, names: Vec<String> },
     /// Get a certificate for a name: for this server, or for the console.
-    Add(String, Option<ServerId>),
+    Add { name: String, server: Option<ServerId> },
     /// Renew the certificate with this name now.
     Renew(String),
     /// Renew this name no more.

@@ -25,7 +25,7 @@ pub enum CustomerCommand {
         note: Text,
     },
     /// Remove networks from one of its lists.
-    Delist(AddressList, Vec<IpNet>),
+    Delist { list: AddressList, networks: Vec<IpNet> },
     /// Choose the countries that may reach its systems.
     SetCountries(GeoProtection),
     /// Shut out its users and tokens, and stop its servers, for this reason.
@@ -45,9 +45,9 @@ pub enum CustomerCommand {
     /// Like `Remove`, and keep nothing. With the time of an earlier removal: erase what that keeps.
     Purge(Option<Timestamp>),
     /// Bring back the customer of this name who was removed at this time, perhaps under a new name.
-    Undelete(Timestamp, Option<String>),
+    Undelete { removed_at: Timestamp, new_name: Option<String> },
     /// Offer it the network of its first server. The flag says whether that server gets copies.
-    Equip(bool),
+    Equip { with_copies: bool },
 }
 
 /// New texts about a customer. `None` keeps one, and an empty text removes it.

@@ -26,5 +26,5 @@ pub enum FencingReport {
         holder: HostId,
     },
     /// The same for a server that the log has as deleted: its pool, and the settings that it runs with.
-    RanDeleted(ServerId, String, Box<ServerSpec>),
+    RanDeleted { server: ServerId, pool: String, spec: Box<ServerSpec> },
 }

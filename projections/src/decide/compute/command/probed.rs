@@ -45,16 +45,16 @@ impl AddressClaim {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few commands give an address")]
     pub fn of(command: ComputeCommand) -> Option<Self> {
         Some(match command {
-            ComputeCommand::Undelete(server, name) => Self::Undelete(server, name),
-            ComputeCommand::Create(new, options, setup) => Self::Create(new, options, setup),
-            ComputeCommand::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
+            ComputeCommand::Undelete { server, new_name: name } => Self::Undelete(server, name),
+            ComputeCommand::Create { server: new, options, setup } => Self::Create(new, options, setup),
+            ComputeCommand::CreateAnywhere { server: new, options, setup } => Self::CreateAnywhere(new, options, setup),
             ComputeCommand::Clone(new) => Self::Clone(new),
             ComputeCommand::Restore { point, name, nic, with_trunks } => {
                 Self::Restore(point, name, nic, with_trunks)
             }
             ComputeCommand::Remote(remote) if makes_a_copy(&remote) => Self::Remote(remote),
-            ComputeCommand::AddAddress(server, request) => Self::AddAddress(server, request),
-            ComputeCommand::ChangeAddress(server, old, request) => Self::ChangeAddress(server, old, request),
+            ComputeCommand::AddAddress { server, request } => Self::AddAddress(server, request),
+            ComputeCommand::ChangeAddress { server, address: old, request } => Self::ChangeAddress(server, old, request),
             _ => return None,
         })
     }
@@ -71,16 +71,16 @@ fn makes_a_copy(command: &RemoteCommand) -> bool {
 impl From<AddressClaim> for ComputeCommand {
     fn from(claim: AddressClaim) -> Self {
         match claim {
-            AddressClaim::Undelete(server, name) => Self::Undelete(server, name),
-            AddressClaim::Create(new, options, setup) => Self::Create(new, options, setup),
-            AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere(new, options, setup),
+            AddressClaim::Undelete(server, name) => Self::Undelete { server, new_name: name },
+            AddressClaim::Create(new, options, setup) => Self::Create { server: new, options, setup },
+            AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere { server: new, options, setup },
             AddressClaim::Clone(new) => Self::Clone(new),
             AddressClaim::Restore(point, name, nic, with_trunks) => {
                 Self::Restore { point, name, nic, with_trunks }
             }
             AddressClaim::Remote(remote) => Self::Remote(remote),
-            AddressClaim::AddAddress(server, request) => Self::AddAddress(server, request),
-            AddressClaim::ChangeAddress(server, old, request) => Self::ChangeAddress(server, old, request),
+            AddressClaim::AddAddress(server, request) => Self::AddAddress { server, request },
+            AddressClaim::ChangeAddress(server, old, request) => Self::ChangeAddress { server, address: old, request },
         }
     }
 }

@@ -150,32 +150,32 @@ pub enum RemoteCommand {
     /// The place of an earlier form of [`Self::ImportCopy`].
     Import(Retired),
     /// Make the pool at this path one of the cluster, under this name.
-    AdoptPool(PoolRef, String),
+    AdoptPool { pool: PoolRef, path: String },
     /// Make a volume in a pool a server, with this id and epoch.
-    AdoptServer(PoolRef, ServerId, Epoch, Box<IncomingServer>),
+    AdoptServer { pool: PoolRef, id: ServerId, epoch: Epoch, server: Box<IncomingServer> },
     /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
-    AdoptPoints(PoolRef, Vec<FoundRecoveryPoint>),
+    AdoptPoints { pool: PoolRef, points: Vec<FoundRecoveryPoint> },
     /// Add a dataset whose backups are in a repository.
-    AddRepository(Dataset, Repository),
+    AddRepository { dataset: Dataset, repository: Repository },
     /// Give such a dataset other settings or keys.
-    ChangeRepository(Dataset, Repository),
+    ChangeRepository { dataset: Dataset, repository: Repository },
     /// Invite another cluster to send its copies here.
     Invite(NewInvitation),
     /// Add a site under this name, or pair the site of this name again.
-    AddSite(String, Pairing),
+    AddSite { name: String, pairing: Pairing },
     /// Change the terms of a source.
-    ChangeSource(String, SourceChange),
+    ChangeSource { name: String, change: SourceChange },
     /// End a pairing. The flag says whether a source's recovery points are removed too; if they
     /// stay, so does the source's name.
-    RemoveSite(String, bool),
+    RemoveSite { name: String, with_points: bool },
     /// Say which network stands for a source's network with this name; `None`: none any more.
-    MapNetwork(String, String, Option<String>),
+    MapNetwork { source: String, network: String, local_network: Option<String> },
     /// Run a source's server here, from this recovery point or else its newest one.
-    TakeOver(ServerId, Option<RecoveryPointId>),
+    TakeOver { server: ServerId, point: Option<RecoveryPointId> },
     /// Fetch a server back from the site that has taken it over: to its own host if that answers.
     FailBack(ServerId),
     /// The same, to this host.
-    FailBackTo(ServerId, HostId),
+    FailBackTo { server: ServerId, host: HostId },
     /// Make a server from an archive that the caller sends next.
     ImportCopy(Box<NewImport>),
     /// Make a server from a backup, perhaps for another partition.
@@ -203,9 +203,9 @@ pub enum RemoteCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteReport {
     /// The repository of this dataset has these backups.
-    Found(String, Vec<FoundRecoveryPoint>),
+    Found { dataset: String, backups: Vec<FoundRecoveryPoint> },
     /// The repository of this dataset lacks these backups.
-    Missing(String, Vec<RecoveryPointId>),
+    Missing { dataset: String, backups: Vec<RecoveryPointId> },
     /// The cluster's state is in the repository of this dataset.
     StateBackedUp(String),
     /// A cluster with this key shows the secret with this hash.
@@ -281,13 +281,13 @@ pub enum RemoteReport {
         taken_over: Result<Vec<ServerId>, Problem>,
     },
     /// The source with this name tells the states of servers.
-    ServersReported(String, Vec<ReportedServer>),
+    ServersReported { source: String, servers: Vec<ReportedServer> },
     /// The site with this name runs these servers, each with whether it is switched on there.
-    PowerAtSite(String, Vec<(ServerId, bool)>),
+    PowerAtSite { site: String, servers: Vec<(ServerId, bool)> },
     /// The task that tidies a repository has found this.
     Examined(RepositoryExamined),
     /// The source with this name has sent a point of a server as changes to this one, or whole.
-    BuiltOn(String, ServerId, Option<RecoveryPointId>),
+    BuiltOn { source: String, server: ServerId, base: Option<RecoveryPointId> },
 }
 
 impl FoundRecoveryPoint {

@@ -23,7 +23,7 @@ pub struct NewRouting {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoutingCommand {
     /// Add a network that is routed, or has a hook.
-    AddNetwork(ServerNetwork, NetworkServices, NetworkPolicy, NewRouting),
+    AddNetwork { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy, routing: NewRouting },
     /// Change a network. `None` leaves a value as it is.
     Change {
         /// The network's name.
@@ -34,17 +34,17 @@ pub enum RoutingCommand {
         on_move: Option<Option<String>>,
     },
     /// Forward ports of an address; without one, of the server's outside address or of its host.
-    AddForward(ServerId, Forward, Option<IpAddr>),
+    AddForward { server: ServerId, forward: Forward, address: Option<IpAddr> },
     /// Remove the forward of these outside ports.
-    RemoveForward(ServerId, Protocol, PortRange),
+    RemoveForward { server: ServerId, protocol: Protocol, ports: PortRange },
     /// Choose how the network with this name is fenced.
-    SetFence(String, NetworkFence),
+    SetFence { network: String, fence: NetworkFence },
     /// Put all forwards of a server at this address; without one, at that of its host.
-    MoveForwards(ServerId, Option<IpAddr>),
+    MoveForwards { server: ServerId, address: Option<IpAddr> },
     /// Set what the servers of the network with this name reach of hosts and private networks.
-    SetReach(String, Vec<ReachRule>),
+    SetReach { network: String, rules: Vec<ReachRule> },
     /// Change who may reach which port of a server.
-    ChangePorts(ServerId, PortsChange),
+    ChangePorts { server: ServerId, change: PortsChange },
     /// Change the encryption of the tunnels.
     SetEncryption {
         /// Which ones are encrypted; `None` leaves that as it is.

@@ -32,7 +32,7 @@ pub(super) enum WireCommand {
         site: PoolSite,
     },
     AddNetwork(ServerNetwork),
-    SetDecoys(String, bool),
+    SetDecoys { network: String, has_decoys: bool },
     RemoveNetwork(String),
     Create(NewServer),
     Clone {
@@ -47,11 +47,11 @@ pub(super) enum WireCommand {
         name: Option<String>,
         nic: Option<NicRequest>,
     },
-    Change(ServerId, ServerChange),
+    Change { server: ServerId, change: ServerChange },
     Start(ServerId),
-    Stop(ServerId, Option<u32>),
+    Stop { server: ServerId, grace_seconds: Option<u32> },
     Delete(ServerId),
-    Move(ServerId, Option<HostId>),
+    Move { server: ServerId, to: Option<HostId> },
     Takeover {
         server: ServerId,
         to: HostId,
@@ -59,7 +59,7 @@ pub(super) enum WireCommand {
         is_forced: bool,
         reason: String,
     },
-    RestoreTestOnHost(ServerId, HostId),
+    RestoreTestOnHost { server: ServerId, host: HostId },
     RestoreTest(RecoveryPointId),
     RemovePoint(RecoveryPointId),
     Cancel(TaskId),
@@ -68,47 +68,47 @@ pub(super) enum WireCommand {
     RemoveSchedule(String),
     Run(String),
     AddDataset(Dataset),
-    RemoveDataset(String, bool),
+    RemoveDataset { name: String, with_backups: bool },
     StartScheduleAt {
         schedule: Schedule,
         is_new: bool,
     },
-    CreateWith(NewServer, Vec<ServerOption>),
-    ChangeWith(ServerId, ServerChange, Vec<ServerOption>),
-    AddAddress(ServerId, NicRequest),
-    RemoveAddress(ServerId, IpAddr),
-    ChangeAddress(ServerId, IpAddr, NicRequest),
-    CreateWithSetup(NewServer, Vec<ServerOption>, SealedSetup),
+    CreateWith { server: NewServer, options: Vec<ServerOption> },
+    ChangeWith { server: ServerId, change: ServerChange, options: Vec<ServerOption> },
+    AddAddress { server: ServerId, request: NicRequest },
+    RemoveAddress { server: ServerId, address: IpAddr },
+    ChangeAddress { server: ServerId, address: IpAddr, request: NicRequest },
+    CreateWithSetup { server: NewServer, options: Vec<ServerOption>, setup: SealedSetup },
     CloneWith(WireClone),
-    Enter(ServerId, GuestAccess),
+    Enter { server: ServerId, access: GuestAccess },
     Restart(ServerId),
-    Snapshot(ServerId, String),
-    RemoveSnapshot(ServerId, String),
+    Snapshot { server: ServerId, label: String },
+    RemoveSnapshot { server: ServerId, label: String },
     Rollback(RecoveryPointId),
     AddImage(NewImage),
-    OfferImage(String, ImageOffer),
+    OfferImage { name: String, offer: ImageOffer },
     RemoveImage(String),
-    AddNetworkWith(ServerNetwork, NetworkServices),
-    ChangeNetwork(String, NetworkChange),
-    AddNetworkWithPolicy(ServerNetwork, NetworkServices, NetworkPolicy),
-    ChangeNetworkWithPolicy(String, NetworkChange, PolicyChange),
-    SetQuotas(String, Vec<(Resource, Option<u64>)>),
-    SetOverbooking(u32),
-    ChangePool(PoolRef, PoolChange),
+    AddNetworkWith { network: ServerNetwork, services: NetworkServices },
+    ChangeNetwork { name: String, change: NetworkChange },
+    AddNetworkWithPolicy { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy },
+    ChangeNetworkWithPolicy { name: String, change: NetworkChange, policy: PolicyChange },
+    SetQuotas { customer: String, quotas: Vec<(Resource, Option<u64>)> },
+    SetOverbooking { percent: u32 },
+    ChangePool { pool: PoolRef, change: PoolChange },
     DefineReplication {
         schedule: Schedule,
         is_new: bool,
         awaits_start_time: bool,
         failover: FailoverPolicy,
     },
-    WhenIdle(ServerId, IdleWork, u32),
-    Drain(HostId, u32),
-    Undrain(HostId, u32),
+    WhenIdle { server: ServerId, work: IdleWork, idle_seconds: u32 },
+    Drain { host: HostId, idle_seconds: u32 },
+    Undrain { host: HostId, idle_seconds: u32 },
     Remote(RemoteCommand),
     RemoteReport(RemoteReport),
-    Customer(String, CustomerCommand),
+    Customer { name: String, command: CustomerCommand },
     OfferNetwork(NetworkOffer),
-    MoveLive(ServerId, HostId),
+    MoveLive { server: ServerId, to: HostId },
     CloneWithTrunks(WireClone),
     RestoreWithTrunks {
         point: RecoveryPointId,
@@ -116,24 +116,24 @@ pub(super) enum WireCommand {
         nic: Option<NicRequest>,
     },
     SetBillingZone(String),
-    CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
+    CreateAnywhere { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
     SetDefaults(DefaultsChange),
     AddFollowingSchedule(Retired),
     Replicate(ServerId),
     BackUp(ServerId),
     Routing(RoutingCommand),
     KeepCalls(RetentionChange),
-    ReadCalls(Vec<RecordedSystem>, bool),
-    MoveToPool(ServerId, PoolRef, Option<u32>),
+    ReadCalls { systems: Vec<RecordedSystem>, with_messages: bool },
+    MoveToPool { server: ServerId, to: PoolRef, idle_seconds: Option<u32> },
     Batch(BatchCommand),
     Certificate(CertificateCommand),
     Purge(ServerId),
-    Undelete(ServerId, Option<String>),
-    LeaveBehind(PoolRef, ServerId),
+    Undelete { server: ServerId, new_name: Option<String> },
+    LeaveBehind { pool: PoolRef, server: ServerId },
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
-    TestCall(ServerId, super::TestCallCommand),
+    TestCall { server: ServerId, command: super::TestCallCommand },
     SetHome(log_format::event::HomeCountrySet),
     AllowTollCalls(ServerId),
 }
@@ -168,17 +168,17 @@ macro_rules! convert {
     ($value:ident: $from:ident { $($arms:tt)* }) => {
         convert!($value: $from { $($arms)* } alike:
             Report(a), MakePool { host, name, kind, site }, RemoveNetwork(a),
-            Start(a), Stop(a, b), Delete(a), Move(a, b),
-            Takeover { server, to, point, is_forced, reason }, RestoreTestOnHost(a, b), RestoreTest(a), RemovePoint(a),
-            Cancel(a), RemoveSchedule(a), Run(a), AddDataset(a), RemoveDataset(a, b), AddAddress(a, b),
-            RemoveAddress(a, b), ChangeAddress(a, b, c), Enter(a, b), Restart(a), Snapshot(a, b),
-            RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
-            SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
-            Undrain(a, b), Remote(a), RemoteReport(a), Customer(a, b), OfferNetwork(a), MoveLive(a, b),
-            SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), Replicate(a),
-            BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
-            Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTollFraudSettings(a),
-            Probed(a), ChangeDataset(a), TestCall(a, b), SetHome(a), AllowTollCalls(a),
+            Start(a), Stop { server, grace_seconds }, Delete(a), Move { server, to },
+            Takeover { server, to, point, is_forced, reason }, RestoreTestOnHost { server, host }, RestoreTest(a), RemovePoint(a),
+            Cancel(a), RemoveSchedule(a), Run(a), AddDataset(a), RemoveDataset { name, with_backups }, AddAddress { server, request },
+            RemoveAddress { server, address }, ChangeAddress { server, address, request }, Enter { server, access }, Restart(a), Snapshot { server, label },
+            RemoveSnapshot { server, label }, Rollback(a), AddImage(a), OfferImage { name, offer }, RemoveImage(a),
+            SetQuotas { customer, quotas }, SetOverbooking { percent }, ChangePool { pool, change }, WhenIdle { server, work, idle_seconds }, Drain { host, idle_seconds },
+            Undrain { host, idle_seconds }, Remote(a), RemoteReport(a), Customer { name, command }, OfferNetwork(a), MoveLive { server, to },
+            SetBillingZone(a), CreateAnywhere { server, options, setup }, SetDefaults(a), Replicate(a),
+            BackUp(a), Routing(a), KeepCalls(a), ReadCalls { systems, with_messages }, MoveToPool { server, to, idle_seconds }, Batch(a),
+            Certificate(a), Purge(a), Undelete { server, new_name }, LeaveBehind { pool, server }, SetTollFraudSettings(a),
+            Probed(a), ChangeDataset(a), TestCall { server, command }, SetHome(a), AllowTollCalls(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {
@@ -193,9 +193,9 @@ impl From<WireCommand> for ComputeCommand {
     fn from(sent: WireCommand) -> Self {
         use WireCommand as Wire;
         convert!(sent: Wire {
-            Wire::Create(new) => Self::Create(new, Vec::new(), None),
-            Wire::CreateWith(new, options) => Self::Create(new, options, None),
-            Wire::CreateWithSetup(new, options, setup) => Self::Create(new, options, Some(setup)),
+            Wire::Create(new) => Self::Create { server: new, options: Vec::new(), setup: None },
+            Wire::CreateWith { server: new, options } => Self::Create { server: new, options, setup: None },
+            Wire::CreateWithSetup { server: new, options, setup } => Self::Create { server: new, options, setup: Some(setup) },
             Wire::Clone { original, name, nic, replicate, exclusion } => {
                 WireClone { original, name, nic, replicate, exclusion, is_on: true }.into_command(false)
             }
@@ -205,21 +205,21 @@ impl From<WireCommand> for ComputeCommand {
             Wire::RestoreWithTrunks { point, name, nic } => {
                 Self::Restore { point, name, nic, with_trunks: true }
             }
-            Wire::Change(server, change) => Self::Change(server, change, Vec::new()),
-            Wire::ChangeWith(server, change, options) => Self::Change(server, change, options),
+            Wire::Change { server, change } => Self::Change { server, change, options: Vec::new() },
+            Wire::ChangeWith { server, change, options } => Self::Change { server, change, options },
             Wire::AddNetwork(network) => Self::add_plain_network(network),
-            Wire::AddNetworkWith(network, services) => {
-                Self::AddNetwork(network, services, NetworkPolicy::default())
+            Wire::AddNetworkWith { network, services } => {
+                Self::AddNetwork { network, services, policy: NetworkPolicy::default() }
             }
-            Wire::AddNetworkWithPolicy(network, services, policy) => {
-                Self::AddNetwork(network, services, policy)
+            Wire::AddNetworkWithPolicy { network, services, policy } => {
+                Self::AddNetwork { network, services, policy }
             }
-            Wire::SetDecoys(name, has_decoys) => {
+            Wire::SetDecoys { network: name, has_decoys } => {
                 let change = NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() };
-                Self::ChangeNetwork(name, change, PolicyChange::default())
+                Self::ChangeNetwork { name, change, policy: PolicyChange::default() }
             }
-            Wire::ChangeNetwork(name, change) => Self::ChangeNetwork(name, change, PolicyChange::default()),
-            Wire::ChangeNetworkWithPolicy(name, change, policy) => Self::ChangeNetwork(name, change, policy),
+            Wire::ChangeNetwork { name, change } => Self::ChangeNetwork { name, change, policy: PolicyChange::default() },
+            Wire::ChangeNetworkWithPolicy { name, change, policy } => Self::ChangeNetwork { name, change, policy },
             Wire::AddFollowingSchedule(retired) => match retired {},
             Wire::AddSchedule(schedule) => Self::add_schedule(schedule),
             Wire::ChangeSchedule(schedule) => Self::change_schedule(schedule),
@@ -239,18 +239,18 @@ impl From<ComputeCommand> for WireCommand {
     fn from(asked: ComputeCommand) -> Self {
         use ComputeCommand as Asked;
         convert!(asked: Asked {
-            Asked::Create(new, options, Some(setup)) => Self::CreateWithSetup(new, options, setup),
-            Asked::Create(new, options, None) => Self::CreateWith(new, options),
+            Asked::Create { server: new, options, setup: Some(setup) } => Self::CreateWithSetup { server: new, options, setup },
+            Asked::Create { server: new, options, setup: None } => Self::CreateWith { server: new, options },
             Asked::Clone(new) => new.into(),
             Asked::Restore { point, name, nic, with_trunks: false } => Self::Restore { point, name, nic },
             Asked::Restore { point, name, nic, with_trunks: true } => {
                 Self::RestoreWithTrunks { point, name, nic }
             }
-            Asked::Change(server, change, options) => Self::ChangeWith(server, change, options),
-            Asked::AddNetwork(network, services, policy) => {
-                Self::AddNetworkWithPolicy(network, services, policy)
+            Asked::Change { server, change, options } => Self::ChangeWith { server, change, options },
+            Asked::AddNetwork { network, services, policy } => {
+                Self::AddNetworkWithPolicy { network, services, policy }
             }
-            Asked::ChangeNetwork(name, change, policy) => Self::ChangeNetworkWithPolicy(name, change, policy),
+            Asked::ChangeNetwork { name, change, policy } => Self::ChangeNetworkWithPolicy { name, change, policy },
             Asked::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time, failover }) => {
                 match failover {
                     Some(failover) => {

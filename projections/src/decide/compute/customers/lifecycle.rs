@@ -172,7 +172,7 @@ impl Rules<'_> {
             CustomerCommand::List { list, networks, seconds, note } => {
                 self.list_for(&customer, list, networks, seconds, note)
             }
-            CustomerCommand::Delist(list, networks) => self.delist_for(&customer, list, networks),
+            CustomerCommand::Delist { list, networks } => self.delist_for(&customer, list, networks),
             CustomerCommand::SetCountries(geo) => self.set_countries_for(&customer, geo),
             CustomerCommand::Suspend(reason) => self.suspend(customer, Some(reason)),
             CustomerCommand::Resume => self.resume(customer),
@@ -181,12 +181,12 @@ impl Rules<'_> {
             CustomerCommand::Remove => self.begin_removal(customer, false),
             CustomerCommand::Purge(None) => self.begin_removal(customer, true),
             CustomerCommand::Purge(Some(removed_at)) => self.purge_customer(&customer, removed_at),
-            CustomerCommand::Undelete(removed_at, name) => {
+            CustomerCommand::Undelete { removed_at, new_name: name } => {
                 self.undelete_customer(&customer, removed_at, name)
             }
             CustomerCommand::TakeServer(server) => self.give_server(customer, server),
             CustomerCommand::OfferNetwork(network) => self.offer_network_to(customer, &network),
-            CustomerCommand::Equip(wants_copies) => self.equip_first_server(&customer, wants_copies),
+            CustomerCommand::Equip { with_copies: wants_copies } => self.equip_first_server(&customer, wants_copies),
         }
     }
 

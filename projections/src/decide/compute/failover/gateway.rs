@@ -261,7 +261,7 @@ impl Rules<'_> {
             FencingReport::Staged(servers) => Some(self.complete_stages(&servers)),
             FencingReport::Asked(answers) => Some(self.record_answers(&answers)),
             FencingReport::RanAlone { server, pool, holder } => self.record_run_alone(server, pool, holder),
-            FencingReport::RanDeleted(server, pool, profile) => self.record_run_of_deleted(server, pool, *profile),
+            FencingReport::RanDeleted { server, pool, spec: profile } => self.record_run_of_deleted(server, pool, *profile),
         }
     }
 

@@ -89,8 +89,8 @@ impl<'a> Rules<'a> {
             CertificateCommand::SetAccount(set) => {
                 self.require_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
             }
-            CertificateCommand::GiveNames(customer, names) => self.give_names(customer, &names),
-            CertificateCommand::Add(name, server_id) => self.add_certificate(plain_dns_name(&name), server_id),
+            CertificateCommand::GiveNames { customer, names } => self.give_names(customer, &names),
+            CertificateCommand::Add { name, server: server_id } => self.add_certificate(plain_dns_name(&name), server_id),
             CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
             CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
             CertificateCommand::Issued(certificate_issued) => {

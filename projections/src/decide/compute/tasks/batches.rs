@@ -90,7 +90,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn decide_for_batch(&self, asked: BatchCommand) -> Decided {
         match asked {
             BatchCommand::Cancel(batch) => self.cancel_batch(batch),
-            BatchCommand::Order(work, _) if work.action == BatchAction::Update => {
+            BatchCommand::Order { work, .. } if work.action == BatchAction::Update => {
                 self.rights.require(privilege_for(work.action))?;
                 self.check_batch_work(work)?;
                 Err(Refused::invalid(
@@ -99,8 +99,8 @@ impl Rules<'_> {
                     "needs a command, such as [\"fwconsole\", \"reload\"], or \"packages\": true",
                 ))
             }
-            BatchCommand::Order(work, servers) => self.order_batch(work, servers),
-            BatchCommand::Update(command, seconds, servers) => self.order_update(command, seconds, servers),
+            BatchCommand::Order { work, servers } => self.order_batch(work, servers),
+            BatchCommand::Update { command, idle_seconds: seconds, servers } => self.order_update(command, seconds, servers),
         }
     }
 

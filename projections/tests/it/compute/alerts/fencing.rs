@@ -27,7 +27,7 @@ fn share_a_switch(cluster: &mut Cluster) {
 }
 
 fn choose(cluster: &mut Cluster, fence: NetworkFence) {
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetFence("lan".to_owned(), fence)));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetFence { network: "lan".to_owned(), fence }));
 }
 
 /// The gateway fences `pbx`, and the second host stands by.
@@ -70,7 +70,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
             fixture.cluster.promise(ONE, Some(LeaseAbsence::Stopped(10)));
             fixture.cluster.lose(ONE);
         }),
-        (AlertKind::EnginesDown, |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities(None, 20))),
+        (AlertKind::EnginesDown, |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 })),
         (AlertKind::HostStalled, |fixture| fixture.cluster.note_fault(ONE, HostFault::Stalled, true)),
     ];
     for (kind, fail) in failures {

@@ -44,7 +44,7 @@ impl Fixture {
     #[track_caller]
     pub(super) fn of(mut cluster: Cluster) -> Self {
         cluster.observe("pbx", Condition::Running(Some(cluster.nic("pbx").mac)));
-        cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
+        cluster.report(ONE, Report::SipAnswered { server: cluster.pbx, port: 5060 });
         let mut view = ClusterView::from_log(&cluster.world.views);
         view.is_from_log = false;
         view.this = ONE;

@@ -10,8 +10,8 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::HostInactive, |fixture| fixture.cluster.lose(THREE), |fixture| fixture.cluster.revive(THREE)),
     (
         AlertKind::EnginesDown,
-        |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities(None, 20)),
-        |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities(Some(capabilities()), 20)),
+        |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 }),
+        |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 }),
     ),
     (
         AlertKind::HostStalled,
@@ -47,7 +47,7 @@ pub(super) const ROWS: &[Row] = &[
         AlertKind::ForwardsLost,
         |fixture| fixture.cluster.restore_after_a_neighbour_took_the_port(),
         |fixture| {
-            let command = RoutingCommand::MoveForwards(fixture.cluster.server("pbx").id, None);
+            let command = RoutingCommand::MoveForwards { server: fixture.cluster.server("pbx").id, address: None };
             fixture.cluster.grant(ComputeCommand::Routing(command));
         },
     ),
@@ -55,10 +55,7 @@ pub(super) const ROWS: &[Row] = &[
         AlertKind::CertificateNameLost,
         |fixture| fixture.cluster.hand_over_with_a_name(),
         |fixture| {
-            fixture.cluster.grant(ComputeCommand::Certificate(CertificateCommand::Add(
-                "pbx.example.com".to_owned(),
-                None,
-            )));
+            fixture.cluster.grant(ComputeCommand::Certificate(CertificateCommand::Add { name: "pbx.example.com".to_owned(), server: None }));
         },
     ),
     (
@@ -88,7 +85,7 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (AlertKind::FailoverHeld, lose_an_uncopied_server, |fixture| fixture.cluster.revive(ONE)),
     (AlertKind::ServerStranded, force_a_host_out, take_over_by_force),
-    (AlertKind::DrainStuck, fail_a_drain, |fixture| _ = fixture.cluster.grant(ComputeCommand::Undrain(ONE, 600))),
+    (AlertKind::DrainStuck, fail_a_drain, |fixture| _ = fixture.cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 })),
     (
         AlertKind::PoolNearlyFull,
         |fixture| _ = fixture.cluster.measure(ONE, 8, 1),
@@ -178,7 +175,7 @@ fn take_over_by_force(fixture: &mut Fixture) {
 }
 
 fn fail_a_drain(fixture: &mut Fixture) {
-    fixture.cluster.grant(ComputeCommand::Drain(ONE, 600));
+    fixture.cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
     fixture.cluster.due();
     fixture.cluster.answer(trouble(ProblemCode::NoSpace));
 }

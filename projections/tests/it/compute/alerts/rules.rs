@@ -58,7 +58,7 @@ fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() 
     fixture.server().condition = Some(ServerCondition::Silent);
     fixture.look();
     let alert = fixture.recorded(AlertKind::ServerSilent).unwrap();
-    fixture.cluster.complete(ComputeCommand::Move(pbx, Some(TWO)));
+    fixture.cluster.complete(ComputeCommand::Move { server: pbx, to: Some(TWO) });
     let after_seeing = |fixture: &mut Fixture, facts: Option<ServerFacts>| {
         fixture.facts.servers = Vec::from_iter(facts);
         fixture.settle();

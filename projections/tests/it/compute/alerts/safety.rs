@@ -13,7 +13,7 @@ pub(super) const ROWS: &[Row] = &[
         fixture.cluster.finish_routines(RoutineResult::Unchanged);
     }),
     (AlertKind::Misplaced, add_a_server_to_stay_apart, |fixture| {
-        fixture.cluster.complete(ComputeCommand::Move(fixture.cluster.pbx, Some(TWO)));
+        fixture.cluster.complete(ComputeCommand::Move { server: fixture.cluster.pbx, to: Some(TWO) });
     }),
 ];
 
@@ -24,7 +24,7 @@ fn switch_copies_off(fixture: &mut Fixture) {
 
 fn leave_out_of_backups(fixture: &mut Fixture) {
     let change = ServerChange { exclusion: Some(BackupExclusion::Always), ..ServerChange::default() };
-    fixture.cluster.grant(ComputeCommand::Change(fixture.cluster.pbx, change, Vec::new()));
+    fixture.cluster.grant(ComputeCommand::Change { server: fixture.cluster.pbx, change, options: Vec::new() });
 }
 
 fn set_webhook(fixture: &mut Fixture) {

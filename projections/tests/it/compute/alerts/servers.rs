@@ -45,7 +45,7 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| fixture.cluster.share(TWO, "fsid/pbx"),
     ),
     (AlertKind::PoolAwaited, reinstall, |fixture| {
-        _ = fixture.cluster.report(HostId::new(4), Report::Capabilities(Some(capabilities()), 20))
+        _ = fixture.cluster.report(HostId::new(4), Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 })
     }),
     (AlertKind::UpdateFailed, fail_an_update, |fixture| fixture.cluster.world.pass(86_400)),
     (
@@ -208,7 +208,7 @@ fn fill_a_quota(fixture: &mut Fixture, percent: u64) {
 fn set_quota(fixture: &mut Fixture, percent: u64) {
     let quota_bytes = Some(fixture.cluster.state().bytes_of_source(SITE) * 100 / percent);
     let change = SourceChange { quota_bytes, keep_days: None };
-    fixture.cluster.ask_remote(RemoteCommand::ChangeSource(SITE.to_owned(), change)).unwrap();
+    fixture.cluster.ask_remote(RemoteCommand::ChangeSource { name: SITE.to_owned(), change }).unwrap();
 }
 
 fn call_new_countries(fixture: &mut Fixture) {
@@ -232,5 +232,5 @@ fn count_unreadable(fixture: &mut Fixture, unreadable: u32) {
     let server = fixture.cluster.server("pbx").clone();
     let at = Timestamp::from_seconds(100 - u64::from(unreadable));
     let dialling = Dialling { unreadable, is_burst: 0 < unreadable, at, ..Dialling::default() };
-    fixture.cluster.report(server.place.host, Report::Dialling(server.id, Box::new(dialling)));
+    fixture.cluster.report(server.place.host, Report::Dialling { server: server.id, dialling: Box::new(dialling) });
 }

@@ -242,7 +242,7 @@ impl SiteHandler {
         host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
         let changes = host.views().compute.unrecorded_from_source(&site.name, reported);
         for part in changes {
-            self.engines.report_remote(RemoteReport::ServersReported(site.name.clone(), part)).await?;
+            self.engines.report_remote(RemoteReport::ServersReported { source: site.name.clone(), servers: part }).await?;
         }
         Ok(host.views().compute.power_for_source(&site.name))
     }
@@ -363,7 +363,7 @@ impl SiteHandler {
         }
         let has_bypassed = self.engines.host.views().compute.point_bypassed_by(server, arrival.base).is_some();
         if has_bypassed && !is_kept {
-            self.engines.report_remote(RemoteReport::BuiltOn(site.name.clone(), server, arrival.base)).await?;
+            self.engines.report_remote(RemoteReport::BuiltOn { source: site.name.clone(), server, base: arrival.base }).await?;
         }
         let copy = Box::new(FoundRecoveryPoint { bytes: Some(bytes), ..offer.copy.clone() });
         let site = site.name.clone();

@@ -204,7 +204,7 @@ impl EngineHost {
             if has_any { self.notify_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };
         let changes = self.host.views().compute.unrecorded_from_site(site, &servers);
         if !changes.is_empty() {
-            drop(self.report_remote(RemoteReport::PowerAtSite(site.to_owned(), changes)).await);
+            drop(self.report_remote(RemoteReport::PowerAtSite { site: site.to_owned(), servers: changes }).await);
         }
     }
 
