@@ -45,7 +45,6 @@ pub struct Config {
     pub subscribers: BTreeSet<IpNet>,
     /// Bounds of connections, requests and streams.
     pub limits: Limits,
-    /// The console's files.
     pub console: ConsoleFiles,
 }
 

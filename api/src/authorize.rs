@@ -27,7 +27,6 @@ pub(crate) enum Permission {
     Public,
     /// Any credential: the route shows and changes only what is the caller's.
     SignedIn,
-    /// A privilege.
     Has(Privilege),
     /// A privilege of protection, which a customer has for the systems of own partitions.
     HasInOwn(Privilege),

@@ -36,7 +36,6 @@ const ASK_AGAIN: &str = "no-cache";
 /// Shown when the binary was built without the console.
 const PLACEHOLDER: &str = include_str!("console/placeholder.html");
 
-/// A file of the console.
 pub struct ConsoleFile {
     /// Its content.
     pub bytes: Cow<'static, [u8]>,

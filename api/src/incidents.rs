@@ -17,7 +17,6 @@ use crate::dto::alert::for_reader;
 use crate::dto::block::address_text;
 use crate::ports::ClusterView;
 
-/// An incident.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Incident {
     /// The same whenever, and by whichever host, it is reported again.
@@ -27,7 +26,6 @@ pub struct Incident {
     pub kind: String,
     /// When it was noticed.
     pub at: String,
-    /// The cluster.
     pub cluster: String,
     /// The affected host.
     pub host: Option<String>,

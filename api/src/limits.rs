@@ -21,7 +21,6 @@ pub struct Limits {
     pub header_bytes: usize,
     /// Number of headers.
     pub headers: usize,
-    /// Bytes of a body.
     pub body_bytes: usize,
     /// A body must arrive within this.
     pub body_time: Duration,

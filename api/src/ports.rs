@@ -195,7 +195,6 @@ pub struct Ports {
     pub submit: Arc<dyn Submit>,
     /// Everything shown.
     pub reads: Arc<dyn Reads>,
-    /// The audit log.
     pub audit: Arc<dyn AuditLog>,
     /// Hashes of passwords and seeds of second factors.
     pub secrets: Arc<dyn Secrets>,

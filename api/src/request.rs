@@ -187,7 +187,6 @@ impl fmt::Debug for Body {
     }
 }
 
-/// One request.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) id: RequestId,

@@ -112,7 +112,6 @@ pub enum CodecError {
     /// Written by a newer version.
     #[error("schema {schema} of {} is unknown; a newer version of palisade wrote it", kind.name())]
     UnknownSchema {
-        /// The kind.
         kind: Kind,
         /// The number on disk.
         schema: u16,
@@ -120,7 +119,6 @@ pub enum CodecError {
     /// The bytes do not decode.
     #[error("payload of {} does not decode: {detail}", kind.name())]
     Payload {
-        /// The kind.
         kind: Kind,
         /// The decoder's message.
         detail: String,
@@ -128,7 +126,6 @@ pub enum CodecError {
     /// Bytes are left over.
     #[error("payload of {} has {left} bytes too many", kind.name())]
     TrailingBytes {
-        /// The kind.
         kind: Kind,
         /// How many.
         left: usize,
@@ -136,7 +133,6 @@ pub enum CodecError {
     /// The event is too large to be written.
     #[error("payload of {} does not fit into {MAX_PAYLOAD} bytes: {detail}", kind.name())]
     TooLarge {
-        /// The kind.
         kind: Kind,
         /// The encoder's message.
         detail: String,

@@ -153,7 +153,6 @@ impl fmt::Display for Operation {
 #[derive(Debug, Error)]
 #[error("{operation} {}", path.display())]
 pub struct DiskError {
-    /// The operation.
     pub operation: Operation,
     /// Its file or directory.
     pub path: PathBuf,

@@ -35,13 +35,10 @@ pub enum EntryKind {
 /// An entry of the Raft log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
-    /// Its index.
     pub index: LogIndex,
-    /// Its term.
     pub term: Term,
     /// The type of its data.
     pub kind: EntryKind,
-    /// Its data.
     pub data: Vec<u8>,
 }
 

@@ -115,9 +115,7 @@ pub enum EnvelopeError {
     Limit {
         /// The field that is too large.
         what: &'static str,
-        /// Its size.
         size: usize,
-        /// The limit.
         limit: usize,
     },
     /// Bytes after the last event.

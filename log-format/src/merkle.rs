@@ -26,7 +26,6 @@ fn node(left: Hash, right: Hash) -> Hash {
 pub struct Subtree {
     /// It has two to the power of this many leaves.
     pub height: u8,
-    /// Its root.
     pub root: Hash,
 }
 

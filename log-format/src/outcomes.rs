@@ -13,7 +13,6 @@ pub enum Outcome<Failure> {
     Unknown,
     /// It was seen to work, and nothing that had failed still does.
     Works,
-    /// It fails.
     Fails(Failure),
 }
 
@@ -46,7 +45,6 @@ pub struct Outcomes {
 pub struct AudioOutcomes {
     /// The networks of its phones.
     pub offices: Outcome<u32>,
-    /// Its carriers.
     pub carriers: Outcome<u32>,
     /// The server or its host.
     pub server: Outcome<u32>,

@@ -52,9 +52,7 @@ pub enum RecoverError {
     /// It belongs to another host.
     #[error("{} belongs to {found}, not to {expected}: give this host its own data directory", file.display())]
     WrongIdentity {
-        /// The file.
         file: PathBuf,
-        /// The expected identity.
         expected: Box<WalIdentity>,
         /// The identity in the file.
         found: Box<WalIdentity>,
@@ -62,7 +60,6 @@ pub enum RecoverError {
     /// A newer version wrote it.
     #[error("{} was written by a newer version of palisade ({what}): upgrade this host", file.display())]
     Version {
-        /// The file.
         file: PathBuf,
         /// The unknown part.
         what: String,
@@ -96,7 +93,6 @@ pub const REMEDY: &str = "if there are other hosts, keep a copy of the directory
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{} at byte {offset}, batch {batch}{}: {evidence}", file.display(), Range(*entries))]
 pub struct Damage {
-    /// The file.
     pub file: PathBuf,
     /// The place in it.
     pub offset: u64,

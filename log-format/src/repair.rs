@@ -38,7 +38,6 @@ use crate::wal::{self, Batch, ConfState, Durability, LogEntry, WalIdentity, Walk
 /// The next repair: where the damage is, and what its repair needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RepairRequest {
-    /// The damage.
     pub damage: Damage,
     /// What to pass to [`apply`].
     pub need: RepairInput,
@@ -94,13 +93,11 @@ pub enum RepairError {
     /// The entries are not those of the order.
     #[error("these are not the entries that the repair of batch {batch} needs")]
     Entries {
-        /// The batch.
         batch: BatchNumber,
     },
     /// The data passed in does not restore the original bytes.
     #[error("the entries and members do not restore batch {batch}: ask another host")]
     NotReproduced {
-        /// The batch.
         batch: BatchNumber,
     },
     /// There is no damage to cut off.

@@ -32,9 +32,7 @@ pub struct PartSummary {
 /// A chapter's seal.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Seal {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// Its first entry.
     pub first: LogPosition,

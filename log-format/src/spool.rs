@@ -82,7 +82,6 @@ pub struct SpoolDropped {
 /// An item of [`Spool::pending`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SpoolItem {
-    /// A record.
     Record(SpoolRecord),
     /// A gap in the records.
     Dropped(SpoolDropped),
@@ -92,7 +91,6 @@ pub enum SpoolItem {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{} at byte {offset}: {detail}", file.display())]
 pub struct SpoolDamage {
-    /// The file.
     pub file: PathBuf,
     /// The place.
     pub offset: u64,
@@ -192,15 +190,12 @@ pub enum SpoolError {
     Full {
         /// Bytes of its files.
         bytes: u64,
-        /// The limit.
         limit: u64,
     },
     /// A record is too large. Nothing was written.
     #[error("a record of {size} bytes, the limit is {limit}")]
     TooLarge {
-        /// Its size.
         size: usize,
-        /// The limit.
         limit: usize,
     },
     /// The numbers do not rise. Nothing was written.
@@ -214,9 +209,7 @@ pub enum SpoolError {
     /// It belongs to another host.
     #[error("{} belongs to {found}, not to {expected}: give this host its own data directory", file.display())]
     WrongIdentity {
-        /// The file.
         file: PathBuf,
-        /// The expected identity.
         expected: Box<WalIdentity>,
         /// The identity in the file.
         found: Box<WalIdentity>,
@@ -224,7 +217,6 @@ pub enum SpoolError {
     /// A newer version wrote it.
     #[error("{} was written by a newer version of palisade ({what}): upgrade this host", file.display())]
     Version {
-        /// The file.
         file: PathBuf,
         /// The unknown part.
         what: String,

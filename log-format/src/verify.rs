@@ -58,7 +58,6 @@ pub struct Report {
     pub batches: u64,
     /// Bytes of whole batches and file headers.
     pub bytes: u64,
-    /// Chapters.
     pub chapters: u64,
     /// The last entry that is in a chapter; zero if none is.
     pub sealed: LogIndex,
@@ -124,7 +123,6 @@ pub enum Problem {
     /// A chapter differs from the seal in the log.
     #[error("chapter {chapter} here differs from its seal in the log")]
     Differs {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// The cluster changes without an order in the log.
@@ -140,21 +138,17 @@ pub enum Problem {
     /// Attack data is missing without an order to erase it.
     #[error("the attack data of chapter {chapter} is marked as erased, and the log has no order for that")]
     ErasedUnordered {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// Attack data is present that should have been erased.
     #[error("the attack data of chapter {chapter} should have been erased; the next start erases it")]
     NotErased {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// A signature is wrong.
     #[error("host {host} did not sign the seal of chapter {chapter} with the key that it announced")]
     Witness {
-        /// The chapter.
         chapter: ChapterNumber,
-        /// The host.
         host: HostId,
     },
     /// Entries from this one on could not be read.

@@ -52,7 +52,6 @@ pub enum ArchiveSession {
     List(ServerId),
     /// Receives a later pass for a stopped container, and sends an [`Arrival`] as JSON.
     Pass {
-        /// The server.
         #[serde(rename = "vps")]
         server: ServerId,
         /// Whether the archive has only changes, after the paths that are to be removed.
@@ -118,7 +117,6 @@ impl ServerSource {
 /// The data of one server in a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredServer {
-    /// The server's id.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The engine that runs the pool's data.

@@ -98,7 +98,6 @@ pub struct ResourcePressure {
 /// The streams of one server that have had packets lately.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerAudio {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The time of the reading, in microseconds of a monotonic clock.

@@ -39,7 +39,6 @@ impl std::fmt::Debug for FenceKey {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FencedServer {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// Only a claim with a higher epoch ends the lease.
@@ -56,7 +55,6 @@ pub struct FencedServer {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Orders {
-    /// This host.
     pub host: HostId,
     /// The cluster's key.
     pub key: FenceKey,
@@ -73,10 +71,8 @@ pub struct Orders {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SipTarget {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Its host.
     pub holder: HostId,
     /// The name of the network whose gateway fences it.
     pub network: String,
@@ -88,13 +84,10 @@ pub struct SipTarget {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProbedNetwork {
-    /// Its name.
     pub name: String,
-    /// Its bridge.
     pub bridge: String,
     /// The VLAN of its guests' ports.
     pub vlan: Option<u16>,
-    /// Its gateway.
     pub gateway: IpAddr,
     /// An address that a guest has or could get, with the network's prefix.
     pub guest: ipnet::IpNet,
@@ -125,10 +118,8 @@ pub enum WatchMode {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WatchedServer {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// That host.
     pub holder: HostId,
     /// The last epoch in which the server is that host's. A claim has the next one.
     pub epoch: Epoch,
@@ -146,7 +137,6 @@ pub struct WatchedServer {
 /// What an agent knows of a watched server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchStatus {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The epoch of its order.

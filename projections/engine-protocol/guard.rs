@@ -35,7 +35,6 @@ pub struct Guard {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GuardedNetwork {
-    /// Its range.
     pub range: IpNet,
     /// Whether the range has no other machines than guests and their gateway.
     pub has_only_guests: bool,

@@ -44,7 +44,6 @@ impl Inbound {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Admitted {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// Its further ports of SIP.

@@ -41,7 +41,6 @@ pub struct Isolation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Reach {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The private networks that are open to it; `None`: all of them.
@@ -53,7 +52,6 @@ pub struct Reach {
 /// The kinds of packets that the filter of a running server has met in the last hour.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilterReport {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The kinds of packets: sorted, and at most `PacketsFiltered::MAX`.

@@ -372,7 +372,6 @@ pub enum EngineRequest {
     AddImage {
         /// The image's identity.
         image: ImageId,
-        /// The pool.
         pool: String,
         /// A path on this host, with `:TAG` if needed, `docker://…`, or a [`ServerSource`].
         source: String,
@@ -456,7 +455,6 @@ impl EngineRequest {
 /// The state of a running virtual server, as its engine reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Running {
-    /// The id of the virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The MAC address that the server's primary card has now.

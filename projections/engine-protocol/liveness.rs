@@ -20,7 +20,6 @@ pub struct Liveness {
 /// The present run of a server, and the ends of its runs that were not asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerLiveness {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The time since this run began, also by a reboot from inside; `None` without a process.
@@ -102,7 +101,6 @@ pub enum Connection {
 pub struct LimitUsage {
     /// What is used.
     pub used: u64,
-    /// The limit.
     pub limit: u64,
 }
 
@@ -233,7 +231,6 @@ pub enum PoolFault {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HealthCheck {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// How it is checked.
@@ -271,7 +268,6 @@ impl HealthProbe {
     }
 }
 
-/// The result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HealthCheckResult {
     /// The server has answered. SIP has taken the phones' way: through its port, from outside its

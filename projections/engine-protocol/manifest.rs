@@ -67,7 +67,6 @@ pub struct Manifest {
     /// The options about the numbers that it may call, apart for the same reason.
     #[serde(rename = "tolls", default, skip_serializing_if = "Vec::is_empty")]
     pub toll_options: Vec<ServerOption>,
-    /// The names of its certificate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate_names: Vec<String>,
     /// The rules for its inbound ports, apart since 0.3.0 knows no such option.

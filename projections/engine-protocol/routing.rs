@@ -35,7 +35,6 @@ pub const fn tunnel_address(host: HostId) -> Ipv4Addr {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Routing {
-    /// This host.
     pub host: HostId,
     /// Its name, for hooks.
     pub host_name: String,
@@ -73,7 +72,6 @@ pub struct Encryption {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EncryptedPeer {
-    /// The host.
     pub host: HostId,
     /// Its keys; none while it cannot encrypt.
     pub keys: Vec<TunnelKey>,
@@ -104,11 +102,9 @@ impl Routing {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TunnelledNetwork {
-    /// Its bridge.
     pub bridge: String,
     /// The number of the bridge's tunnel.
     pub tunnel: u16,
-    /// Its range.
     pub range: IpNet,
     /// Whether the outside routes its addresses to the hosts.
     pub is_routed: bool,
@@ -134,7 +130,6 @@ pub struct ForwardedServer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Claim {
-    /// The address.
     pub address: IpAddr,
     /// The servers of this host that use it.
     pub servers: Vec<ServerId>,

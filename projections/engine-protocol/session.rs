@@ -57,7 +57,6 @@ impl std::fmt::Debug for Exec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GuestPath {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The path, which is resolved inside the guest.
@@ -112,7 +111,6 @@ pub enum SessionRequest {
     Exec(ServerId, Exec),
     /// Sends what a container has printed, also before its last restarts.
     Output {
-        /// The virtual server.
         #[serde(rename = "vps")]
         server: ServerId,
         /// Whether the session goes on to send what the container prints from now on.

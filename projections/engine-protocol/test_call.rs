@@ -20,7 +20,6 @@ pub struct TestCallOrder {
 pub struct EchoAccount {
     /// The user name, perhaps with `@` and a domain.
     pub name: String,
-    /// Its password.
     pub password: Password,
     /// The number to dial.
     pub echo_number: String,

@@ -77,7 +77,6 @@ impl AlertTarget {
         Self::named(SubjectKind::Cluster, "cluster", "cluster")
     }
 
-    /// A host.
     pub fn host(id: HostId, name: &str) -> Self {
         Self { host: Some(id), ..Self::named(SubjectKind::Host, &id.to_string(), name) }
     }
@@ -87,7 +86,6 @@ impl AlertTarget {
         Self { host: Some(host), ..Self::named(SubjectKind::Pool, name, name) }
     }
 
-    /// A virtual server.
     pub fn server(server: &Server) -> Self {
         let named = Self::named(SubjectKind::Server, &server.id.to_string(), &server.profile.name);
         Self { host: Some(server.place.host), server: Some(server.subject()), ..named }

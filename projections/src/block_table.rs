@@ -440,12 +440,10 @@ pub struct BlockedPorts {
     pub others: usize,
 }
 
-/// A live block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LiveBlock {
     /// The blocked network.
     pub network: IpNet,
-    /// Its sanction.
     pub sanction: Sanction,
     /// Its end.
     pub until: Timestamp,

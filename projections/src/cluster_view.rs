@@ -115,7 +115,6 @@ impl ClusterView {
 /// One host's soft state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostView {
-    /// The host.
     pub id: HostId,
     /// The name that people see.
     pub name: String,

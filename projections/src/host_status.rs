@@ -20,9 +20,7 @@ pub struct HostStatus {
     pub kernel: String,
     /// Log index up to which its kernel agrees with the log.
     pub enforced: LogIndex,
-    /// Its firewall.
     pub firewall: FirewallStatus,
-    /// Its sensor.
     pub sensor: SensorStatus,
     /// Reports of telephone systems; `None`: it takes none.
     pub reports: Option<ReportsStatus>,
@@ -210,7 +208,6 @@ pub struct ProtectionTest {
 /// One telephone system of a test.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TestedSystem {
-    /// The system.
     pub system: SocketAddr,
     /// How its test ended; `None`: its packets do not pass the host, so another one protects it.
     pub outcome: Option<TestOutcome>,

@@ -69,7 +69,6 @@ impl IncidentKind {
 /// An event that needs attention.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incident {
-    /// Its kind.
     pub kind: IncidentKind,
     /// The name of the affected host.
     pub host: Option<String>,

@@ -36,7 +36,6 @@ pub const MAX_FILE_BYTES: usize = 64 * 1_024;
 const MAX_SIGNED: usize = 2_048;
 /// Bytes of a customer's name.
 const MAX_CUSTOMER_BYTES: usize = 200;
-/// Digits of a key.
 const KEY_DIGITS: usize = 8;
 /// Characters of an input that an error quotes.
 const MAX_QUOTED: usize = 40;

@@ -16,9 +16,7 @@ pub enum GoogleSecret {
     },
     /// A user who has consented to a client.
     AuthorizedUser {
-        /// The client's id.
         client_id: String,
-        /// The client's secret.
         client_secret: String,
         /// The token that the consent has brought.
         refresh_token: String,

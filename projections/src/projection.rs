@@ -109,7 +109,6 @@ impl Projection for ReadModels {
 pub struct Progress {
     /// The projection.
     pub name: &'static str,
-    /// Its version.
     pub version: u32,
     /// The last entry folded.
     pub applied: LogIndex,
@@ -180,7 +179,6 @@ pub enum CheckpointError {
     Foreign {
         /// The projection.
         name: String,
-        /// The version.
         version: u32,
     },
     /// A part of it is missing or damaged.
@@ -196,7 +194,6 @@ pub enum CheckpointError {
 pub struct Checkpoint {
     /// The projection.
     pub name: String,
-    /// Its version.
     pub version: u32,
     /// The last entry folded.
     pub applied: LogIndex,

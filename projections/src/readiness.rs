@@ -123,7 +123,6 @@ pub struct Gap<'a> {
 /// What the death of a host would mean.
 #[derive(Debug, Clone)]
 pub struct HostForecast<'a> {
-    /// The host.
     pub host: HostId,
     /// Whether the other hosts could still decide.
     pub keeps_majority: bool,
@@ -161,7 +160,6 @@ pub enum BackupState {
 /// A server's backups.
 #[derive(Debug, Clone, Copy)]
 pub struct BackedUp<'a> {
-    /// The server.
     pub server: &'a Server,
     /// Whether they are fresh.
     pub state: BackupState,

@@ -21,7 +21,6 @@ pub enum EventSubject<'a> {
     Server(ServerId, Option<&'a str>),
     /// A customer, or `system`.
     Customer(&'a str),
-    /// A host.
     Host(HostId),
     /// A user, with the e-mail address at that time.
     User(UserId, &'a str),
@@ -40,7 +39,6 @@ pub enum WantedSubject {
     ServerNamed(String),
     /// All customers that have had this name.
     Customer(String),
-    /// A host.
     Host(HostId),
     /// A user, under all addresses.
     User(UserId),
@@ -48,7 +46,6 @@ pub enum WantedSubject {
     UserNamed(String),
     /// The addresses of this network, and the networks around it.
     Address(IpNet),
-    /// A task.
     Task(TaskId),
 }
 

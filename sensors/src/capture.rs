@@ -47,7 +47,6 @@ pub enum OpenCapture {
     /// There is no such device, or the process lacks CAP_NET_RAW.
     #[error("open capture on {device}")]
     Open {
-        /// The device.
         device: String,
         /// The cause.
         source: pcap::Error,
@@ -55,7 +54,6 @@ pub enum OpenCapture {
     /// libpcap rejects the filter.
     #[error("set capture filter on {device}")]
     Filter {
-        /// The device.
         device: String,
         /// The cause.
         source: pcap::Error,
@@ -63,7 +61,6 @@ pub enum OpenCapture {
     /// The kernel rejects even the smallest filter, so all frames are captured.
     #[error("the kernel refuses the capture filter on {device}")]
     Unfiltered {
-        /// The device.
         device: String,
         /// The cause.
         source: std::io::Error,
@@ -71,7 +68,6 @@ pub enum OpenCapture {
     /// The system cannot wait for packets.
     #[error("wait for packets on {device}")]
     Wait {
-        /// The device.
         device: String,
         /// The cause.
         source: Errno,
@@ -79,7 +75,6 @@ pub enum OpenCapture {
     /// The device was removed.
     #[error("read from {device}")]
     Read {
-        /// The device.
         device: String,
         /// The cause.
         source: pcap::Error,

@@ -65,7 +65,6 @@ pub enum CountriesError {
     /// The file is too large for a country database.
     #[error("it has {size} bytes; a country database has at most {MAX_COUNTRIES_BYTES}")]
     TooLarge {
-        /// Its size.
         size: usize,
     },
     /// The file cannot be read.

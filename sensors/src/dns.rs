@@ -28,14 +28,12 @@ pub struct Packet<'a> {
 /// Query or response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
-    /// A query.
     Query {
         /// The server should ask other servers.
         is_recursive: bool,
         /// The longest response that the client accepts over UDP; `None` stands for 512 bytes.
         udp_size: Option<u16>,
     },
-    /// A response.
     Response {
         /// The four-bit code of the header: 0 no error, 3 no such name, 5 refused.
         code: u8,
@@ -49,7 +47,6 @@ pub enum Direction {
 /// A question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PlainRequest<'a> {
-    /// The name.
     pub name: Name<'a>,
     /// QTYPE: 1 A, 16 TXT, 28 AAAA, 255 ANY.
     pub kind: u16,

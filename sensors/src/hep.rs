@@ -30,7 +30,6 @@ pub struct Report<'a> {
     pub destination: IpAddr,
     /// The receiver's port.
     pub destination_port: u16,
-    /// The transport.
     pub transport: Transport,
     /// The time by the reporter's clock, which may be wrong.
     pub at: Option<Timestamp>,
@@ -47,14 +46,12 @@ pub struct Report<'a> {
 /// The transport as reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transport {
-    /// UDP.
     Udp,
     /// TCP. Asterisk also reports TLS as TCP, and Asterisk and FreeSWITCH report WebSocket so,
     /// encrypted or not.
     Tcp,
     /// TLS. Kamailio also reports WebSocket so. The number is 22, which no other reporter uses.
     Tls,
-    /// SCTP.
     Sctp,
     /// Another number.
     Other(u8),

@@ -6,7 +6,6 @@ use log_format::event::{AttackObserved, NoteObserved};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// A finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Finding {
     /// A rule was triggered.
@@ -18,7 +17,6 @@ pub enum Finding {
 /// An attack and the proposed sanction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// The attack.
     pub observed: AttackObserved,
     /// Duration of the sanction in seconds; 0 without a sanction.
     pub seconds: u64,

@@ -57,7 +57,6 @@ pub struct Signal {
     /// Whether nothing has ever worked between the peer and the system.
     #[serde(rename = "is_stranger")]
     pub is_unknown_source: bool,
-    /// Its Call-ID.
     pub call_id: String,
     /// The method of its CSeq.
     pub method: String,
@@ -69,7 +68,6 @@ pub struct Signal {
     pub label: String,
     /// The user of From.
     pub from: String,
-    /// The tag of From.
     pub from_tag: String,
     /// The user of To.
     pub to: String,

@@ -33,7 +33,6 @@ pub struct Statistics {
     pub enumerations: u64,
     /// Verdicts.
     pub attacks: u64,
-    /// Notes.
     pub notes: u64,
     /// Verdicts and notes dropped by a rate limit.
     pub suppressed: u64,

@@ -152,7 +152,6 @@ pub(crate) struct TlsEnded {
     pub(crate) is_refused_by_client: bool,
 }
 
-/// A message of a stream.
 #[cfg(test)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StreamMessage {

@@ -27,7 +27,6 @@ impl Skew {
     pub(crate) const NONE: Self = Self { drift: Self::NO_DRIFT, offset: Self::NO_OFFSET };
 }
 
-/// The clocks of a host.
 #[derive(Debug, Clone)]
 pub(crate) struct HostClock {
     skew: Skew,

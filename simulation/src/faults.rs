@@ -191,7 +191,6 @@ pub(crate) struct Faults {
     pub(crate) max_tail: usize,
     /// Size of a spool in bytes.
     pub(crate) spool_bytes: u64,
-    /// Entries of a chapter.
     pub(crate) chapter_entries: u64,
     /// Number of entries that the log keeps besides the chapters.
     pub(crate) keep_entries: u64,

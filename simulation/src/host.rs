@@ -30,7 +30,6 @@ use crate::prng::Prng;
 use crate::spool::SpoolThread;
 use crate::chapter_worker::ChapterWorker;
 
-/// The cluster.
 const CLUSTER: ClusterId = ClusterId::new(*b"simulated hosts!");
 /// No data directory is ever recreated.
 const INCARNATION: Incarnation = Incarnation::new(1);

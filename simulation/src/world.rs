@@ -53,7 +53,6 @@ const RETENTION: Duration = Duration::from_secs(1_300);
 /// Options of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// The seed.
     pub seed: u64,
     /// A defect of the simulator's own replacements.
     pub planted: Planted,
@@ -64,7 +63,6 @@ pub struct Options {
 /// The result of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The seed.
     pub seed: u64,
     /// Equal for equal runs.
     pub trace_hash: u64,
@@ -160,11 +158,9 @@ impl Counters {
 /// A run with a violation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// The seed.
     pub seed: u64,
     /// Equal for equal runs.
     pub trace_hash: u64,
-    /// The violation.
     pub violation: Violation,
     /// The active classes of faults.
     pub faults: Vec<Class>,
@@ -179,7 +175,6 @@ enum Event {
     Iteration(HostId, ProcessId),
     /// A host's clock ticks.
     Tick(HostId, ProcessId),
-    /// A message arrives.
     Arrives { from: HostId, to: HostId, message: PeerMessage },
     /// A writer starts with its queued jobs.
     WriterTakes(HostId, ProcessId),
@@ -195,7 +190,6 @@ enum Event {
     ChapterWorkerFinishes(HostId, ProcessId),
     /// A fault occurs.
     Fault,
-    /// A host restarts.
     Restart(HostId),
     /// A paused process continues.
     GoesOn(HostId),

@@ -126,7 +126,6 @@ pub enum Fetched {
 pub struct FetchError {
     /// Where it should have come from, without what may be secret.
     pub url: String,
-    /// Why.
     pub reason: Reason,
 }
 
@@ -144,7 +143,6 @@ pub enum Reason {
     Inside {
         /// Where it leads.
         address: IpAddr,
-        /// What that is.
         what: &'static str,
     },
     /// The file could be changed on the way.

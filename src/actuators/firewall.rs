@@ -91,7 +91,6 @@ pub enum Enforcement {
     },
     /// Nothing is dropped.
     WatchOnly {
-        /// Why.
         reason: WatchReason,
     },
 }
@@ -180,7 +179,6 @@ pub enum FirewallError {
     /// Another program has a table of this name.
     #[error("table {family} {table} is not palisade's: it lacks the comment; rename one of them")]
     NotOurs {
-        /// Its family.
         family: &'static str,
         /// Its name.
         table: String,
@@ -280,9 +278,7 @@ pub struct DropCount {
     /// The set's name in the kernel.
     #[serde(deserialize_with = "set_name")]
     pub set: SetName,
-    /// Packets.
     pub packets: u64,
-    /// Their bytes.
     pub bytes: u64,
 }
 

@@ -38,7 +38,6 @@ impl Default for GeoConfig {
 pub struct Database {
     /// What it says.
     pub countries: Countries,
-    /// The file.
     pub file: SharedFile,
 }
 

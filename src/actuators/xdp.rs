@@ -44,7 +44,6 @@ pub enum Reason {
 /// What is dropped of a held address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
-    /// Everything.
     Everything,
     /// What it sends to the closed ports, over UDP and TCP.
     ClosedPorts,
@@ -53,9 +52,7 @@ pub enum Scope {
 /// An address that is held.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hold {
-    /// The address.
     pub address: IpAddr,
-    /// Why.
     pub reason: Reason,
     /// What is dropped.
     pub scope: Scope,
@@ -75,7 +72,6 @@ pub enum Networks {
 /// What the program has dropped for a reason.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Dropped {
-    /// Packets.
     pub packets: u64,
     /// Their bytes from the IP header on.
     pub bytes: u64,
@@ -111,7 +107,6 @@ pub enum FastPathState {
     Off,
     /// It cannot be had.
     Unavailable {
-        /// Why.
         reason: String,
     },
     /// The program is in the kernel.

@@ -33,14 +33,12 @@ pub struct Held {
 pub struct Part<Bytes = Vec<u8>> {
     /// The segment's start, whether they are of its index, and their offset.
     pub place: (u64, bool, u64),
-    /// The bytes.
     pub bytes: Bytes,
 }
 
 /// A time whose calls lie only on a host that a server has left, in microseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingCalls {
-    /// That host.
     pub host: HostId,
     /// Its last copy; 0 if none is known.
     pub since: u64,

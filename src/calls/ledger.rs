@@ -38,7 +38,6 @@ pub struct PendingRecords {
     pub ended: Vec<CallRecord>,
     /// First records of calls that go on.
     pub announced: Vec<CallRecord>,
-    /// The messages of calls.
     pub of_calls: Vec<TracedMessage>,
     /// Registrations, subscriptions and the like.
     pub of_accounts: Vec<TracedMessage>,
@@ -47,7 +46,6 @@ pub struct PendingRecords {
 /// The open calls and the accounts of one telephone system.
 #[derive(Default)]
 pub struct Ledger {
-    /// Its accounts.
     pub accounts: Accounts,
     /// Whether it is of a capture file in which no phone has registered at the system yet.
     is_assumed: bool,

@@ -19,7 +19,6 @@ pub enum Failure {
     /// A rule refuses it.
     #[error("refused: {0}")]
     Refused(String),
-    /// The cluster has no leader.
     #[error(
         "the cluster has no leader; try again in a moment, or bring missing hosts back \
          (`palisade cluster status` shows the hosts)"

@@ -47,13 +47,11 @@ const MAX_NAME_LENGTH: usize = 31;
 pub struct Config {
     /// The file that it was read from.
     pub file: PathBuf,
-    /// This host.
     pub host: HostId,
     /// Its name, as people see it.
     pub name: String,
     /// Where it keeps its data.
     pub data: PathBuf,
-    /// The cluster.
     pub cluster: ClusterConfig,
     /// Where the console and the API listen.
     pub console: ConsoleConfig,
@@ -113,7 +111,6 @@ impl Config {
 pub struct SyslogConfig {
     /// Its name or address, which its certificate must have.
     pub server: ServerName<'static>,
-    /// Its port.
     pub port: u16,
     /// The authorities that may have signed its certificate.
     pub ca: PathBuf,
@@ -229,7 +226,6 @@ impl FurtherAddresses {
 /// One host of the cluster, as the others reach it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostConfig {
-    /// Its name.
     pub name: String,
     /// Where its peers connect to.
     pub address: SocketAddr,
@@ -298,7 +294,6 @@ pub struct HepConfig {
 pub struct SharedKey(String);
 
 impl SharedKey {
-    /// Its bytes.
     pub fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }
@@ -389,7 +384,6 @@ pub enum ConfigError {
         path: PathBuf,
         /// The line, from 1.
         line: usize,
-        /// The key.
         key: &'static str,
         /// What is wrong and what to do.
         reason: String,

@@ -52,7 +52,6 @@ pub struct NewCluster {
 /// A host to create.
 #[derive(Debug, Clone)]
 pub struct NewHost {
-    /// Its name.
     pub name: String,
     /// Where the other hosts connect to it.
     pub address: SocketAddr,
@@ -85,13 +84,11 @@ pub enum ProvisionError {
         "host name '{name}' is used twice or is not 1 to 31 lower-case letters, digits and hyphens, such as proc1"
     )]
     Name {
-        /// The name.
         name: String,
     },
     /// A host cannot work with these values.
     #[error("host {name}: {reason}")]
     Host {
-        /// Its name.
         name: String,
         /// What is wrong and what to do.
         reason: String,
@@ -109,7 +106,6 @@ pub enum ProvisionError {
     /// A certificate could not be made.
     #[error("make the certificate of {subject}")]
     Certificate {
-        /// Its subject.
         subject: String,
         /// Why.
         #[source]
@@ -129,7 +125,6 @@ pub enum ProvisionError {
 /// Where a host's folder was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Provisioned {
-    /// The host.
     pub host: HostId,
     /// Its configuration file.
     pub configuration: PathBuf,
@@ -170,9 +165,7 @@ pub fn provision(cluster: &NewCluster, out: &Path) -> Result<Vec<Provisioned>, P
 /// The cluster as a host's configuration describes it.
 #[derive(Debug, Clone)]
 pub struct Joined {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The host's id.
     pub host: HostId,
     /// The hosts of the cluster, including this one.
     pub members: Vec<(HostId, String, SocketAddr)>,
@@ -183,9 +176,7 @@ pub struct Joined {
 /// Certificate and key of a host that has joined.
 #[derive(Debug, Clone)]
 pub struct Credentials {
-    /// Its certificate.
     pub certificate_pem: Vec<u8>,
-    /// Its key.
     pub key_pem: String,
     /// The authorities.
     pub ca_pem: Vec<u8>,
@@ -288,7 +279,6 @@ pub struct Successor {
     /// Its certificate (DER), signed by the authority before it, so that hosts that trust only that
     /// one accept it.
     pub certificate: Vec<u8>,
-    /// Its key.
     pub key_pem: String,
 }
 
@@ -315,13 +305,9 @@ impl PublicKeyData for PublicKey<'_> {
 /// The subject of a host's certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subject {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The host.
     pub host: HostId,
-    /// Its name.
     pub name: String,
-    /// Its addresses.
     pub addresses: Vec<IpAddr>,
 }
 

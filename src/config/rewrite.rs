@@ -54,9 +54,7 @@ pub enum RewriteError {
     /// A path has no last part that could get another name.
     #[error("{key} = {path:?} names no file or folder that could get another name: write it out")]
     Path {
-        /// The key.
         key: &'static str,
-        /// The path.
         path: String,
     },
 }

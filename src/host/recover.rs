@@ -44,7 +44,6 @@ pub enum Refusal {
     /// The host is running.
     #[error("{} is in use: stop the host first", .0.display())]
     Running(PathBuf),
-    /// Other hosts may have the damaged entries.
     #[error(
         "this host is one of {members}, and the others may have the damaged entries. Start it while it can reach them, so \
          that it fetches the entries; or remove it from the cluster and let it join as a new host; or, if the others are \
@@ -57,7 +56,6 @@ pub enum Refusal {
     /// Nothing is damaged.
     #[error("the log is not damaged, so there is no loss to accept")]
     NotDamaged,
-    /// The log is damaged.
     #[error(
         "the log is damaged ({0}). Start the host while it can reach another one, so that it fetches the missing entries; \
          if all others are gone, add --accept-tail-loss, which cuts off the log from there on"

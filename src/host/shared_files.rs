@@ -52,7 +52,6 @@ pub enum SharedFileError {
     /// Its bytes do not match its name.
     #[error("file {0} was damaged on the disk; this host fetches it again")]
     Damaged(FileDigest),
-    /// It is too large.
     #[error("the file has {0} bytes; the maximum is {MAX_FILE_BYTES}")]
     TooLarge(usize),
     /// There is no room for another one.
@@ -72,7 +71,6 @@ pub enum SharedFileError {
     /// A file operation failed.
     #[error("{operation} {}: {source}", path.display())]
     Io {
-        /// The operation.
         operation: &'static str,
         /// The file.
         path: PathBuf,

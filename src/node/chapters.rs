@@ -81,7 +81,6 @@ impl Default for ChapterSettings {
 /// A chapter to be sealed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealOrder {
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// Its first entry.
     pub first: LogIndex,
@@ -94,7 +93,6 @@ pub struct SealOrder {
 /// A chapter whose attacks are to be counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CountOrder {
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// Its first entry.
     pub first: LogIndex,

@@ -111,7 +111,6 @@ pub enum Input {
     },
     /// A chapter's attacks are counted: what [`Output::Count`] asked for is done.
     Counted {
-        /// The chapter.
         chapter: ChapterNumber,
         /// How many attacks each host saw on each day; `None` if the chapter cannot be read now.
         counts: Option<Vec<AttackCount>>,
@@ -188,7 +187,6 @@ pub enum Output {
     },
     /// The log did not ratify this host's provisional block.
     LiftProvisional {
-        /// The address.
         source: std::net::IpAddr,
     },
     /// The whole desired kernel contents.
@@ -206,7 +204,6 @@ pub enum Output {
         ticket: Ticket,
         /// The entry up to which everything is folded.
         index: LogIndex,
-        /// The hash.
         hash: [u8; 32],
     },
     /// Where each projection stands.
@@ -316,7 +313,6 @@ pub enum HaltReason {
         hex(log)
     )]
     Diverged {
-        /// The chapter.
         chapter: ChapterNumber,
         /// The hash of this host's own seal.
         here: Hash,

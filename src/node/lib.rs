@@ -80,9 +80,7 @@ use transfer::Transfer;
 /// What a host is.
 #[derive(Debug, Clone)]
 pub struct Identity {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The host.
     pub host: HostId,
     /// Drawn when its data directory was made: another directory under the same id is another
     /// incarnation.
@@ -99,9 +97,7 @@ pub struct Identity {
 /// A host of the start-up configuration.
 #[derive(Debug, Clone)]
 pub struct KnownHost {
-    /// The host.
     pub host: HostId,
-    /// Its name.
     pub name: String,
     /// Its own addresses.
     pub addresses: Vec<std::net::IpAddr>,

@@ -34,9 +34,7 @@ const QUIET_AFTER: Duration = Duration::from_secs(4);
 /// The cluster as this host sees it now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterOverview {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// This host.
     pub host: HostId,
     /// The leader, if known.
     pub leader: Option<HostId>,
@@ -64,7 +62,6 @@ pub struct ClusterOverview {
 /// One host as another sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostOverview {
-    /// The host.
     pub host: HostId,
     /// What it is in the cluster.
     pub role: Option<Role>,

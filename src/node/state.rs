@@ -44,7 +44,6 @@ pub enum Housekeeping {
 /// A state to be saved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SaveOrder {
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// Its last entry.
     pub last: LogIndex,

@@ -78,7 +78,6 @@ pub enum NamespaceError {
     List(#[source] io::Error),
 }
 
-/// One namespace of the demo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DemoNamespace {
     /// The first host.

@@ -49,7 +49,6 @@ pub struct Caller<'a> {
     pub server: SocketAddr,
     /// The user name, perhaps with `@` and a domain.
     pub account: &'a str,
-    /// Its password.
     pub password: &'a str,
     /// The number that sends the caller's audio back.
     pub echo_number: &'a str,

@@ -19,7 +19,6 @@ use serde::Serialize;
 use super::attack::attack;
 use super::block::{Entry, BlockData, BlockContext, actor_name, address_text, block, locate};
 
-/// One message.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Message {

@@ -26,7 +26,6 @@ pub enum BackgroundTaskActivity {
 /// How a background task of a host is doing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackgroundTaskView {
-    /// Its name.
     pub name: &'static str,
     /// Where it runs.
     pub runs_on: RunsOn,

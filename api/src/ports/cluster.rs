@@ -11,7 +11,6 @@ use projections::read::{LocalFacts, ReadModels};
 /// A feed that lists an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeedListing {
-    /// The feed.
     pub feed: Text,
     /// Its entry: the address, or a network that contains it.
     pub network: IpNet,
@@ -22,9 +21,7 @@ pub struct FeedListing {
 /// A network that one host never blocks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExemptNetwork {
-    /// The network.
     pub network: IpNet,
-    /// Why.
     pub by: ExemptReason,
 }
 
@@ -58,7 +55,6 @@ impl fmt::Display for ExemptReason {
 pub struct StateHash {
     /// The index at which it was taken.
     pub index: LogIndex,
-    /// The hash.
     pub hash: [u8; 32],
 }
 

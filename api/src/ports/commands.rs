@@ -9,7 +9,6 @@ use thiserror::Error;
 /// What to do about a test of protection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TestStep {
-    /// Start one.
     Start,
     /// Show the running test, or the last one.
     Show,
@@ -36,7 +35,6 @@ pub enum OnSuspiciousDatabase {
 /// A country database that every host can fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GeoDatabase {
-    /// The file.
     pub file: SharedFile,
     /// When its publisher built it.
     pub built_at: Timestamp,

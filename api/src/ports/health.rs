@@ -98,7 +98,6 @@ pub struct CallAnswer {
     pub messages: Vec<TracedMessage>,
     /// Whether earlier messages were left out.
     pub more: bool,
-    /// The quality.
     pub series: Vec<QualitySeries>,
     /// What it lacks, without its name and without words.
     pub gaps: Vec<CallGap>,

@@ -14,7 +14,6 @@ pub struct MachineView {
 /// A network device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceView {
-    /// Its name.
     pub name: String,
     /// Its addresses, without those that are valid on its link only.
     pub addresses: Vec<IpAddr>,
@@ -27,7 +26,6 @@ pub struct DeviceView {
 /// A program that listens on a SIP port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SipListener {
-    /// The port.
     pub port: u16,
     /// The protocol below SIP.
     pub protocol: ListenerProtocol,
@@ -38,7 +36,6 @@ pub struct SipListener {
 /// A protocol that carries SIP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ListenerProtocol {
-    /// UDP.
     Udp,
     /// TCP, perhaps with TLS or WebSocket above it.
     Tcp,

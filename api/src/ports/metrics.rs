@@ -31,7 +31,6 @@ pub struct MonitoringCounters {
 /// One detection rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleCounters {
-    /// Its name.
     pub name: &'static str,
     /// How often it triggered.
     pub verdicts: u64,
@@ -42,22 +41,17 @@ pub struct RuleCounters {
 /// A bounded table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableCounters {
-    /// Its name.
     pub name: String,
     /// Its entries.
     pub held: u64,
-    /// Its capacity.
     pub capacity: u64,
 }
 
 /// The packets that a set dropped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DropCounters {
-    /// The set.
     pub set: &'static str,
-    /// Packets.
     pub packets: u64,
-    /// Their bytes.
     pub bytes: u64,
 }
 

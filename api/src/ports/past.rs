@@ -61,7 +61,6 @@ pub struct Backtested {
 /// The read models at an earlier entry.
 #[derive(Debug, Clone)]
 pub struct Past {
-    /// The read models.
     pub views: Arc<ReadModels>,
     /// The last entry that they contain.
     pub index: LogIndex,

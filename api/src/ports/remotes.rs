@@ -16,7 +16,6 @@ pub const REPOSITORY_SECRETS: &str = "password and keys of a repository";
 pub struct DraftInvitation {
     /// What the other cluster's administrator gets. It is a secret, and is shown once.
     pub text: String,
-    /// The pairing.
     pub id: PairingId,
     /// This cluster's key for the pairing.
     pub key: Sealed,
@@ -43,7 +42,6 @@ pub struct PointAtSite {
     pub server: ServerId,
     /// The server's name when the point was taken.
     pub name: String,
-    /// The recovery point.
     pub id: RecoveryPointId,
     /// When it was taken.
     pub taken_at: Timestamp,

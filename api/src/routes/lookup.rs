@@ -25,7 +25,6 @@ impl Call {
             .ok_or_else(|| Refused::NotFound("user", name.to_owned()))?)
     }
 
-    /// The user in the path.
     pub(super) fn path_user(&self) -> Result<User, ApiError> {
         self.find_user(self.path_value("user"))
     }
@@ -49,7 +48,6 @@ impl Call {
             .ok_or_else(|| Refused::NotFound("token", before_token(id).to_owned()))?)
     }
 
-    /// The role in the path.
     pub(super) fn path_role(&self) -> Result<Role, ApiError> {
         let rights = self.rights()?;
         let name = plain_name(self.path_value("role"));

@@ -13,7 +13,6 @@ pub const MAX_PROPOSAL_BYTES: usize = 2 << 20;
 /// Settings of a core.
 #[derive(Debug, Clone)]
 pub struct CoreConfig {
-    /// This host.
     pub host: HostId,
     /// A follower without a message from the leader becomes a candidate after this many ticks, or
     /// up to twice as many.

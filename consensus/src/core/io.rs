@@ -42,7 +42,6 @@ pub enum Input {
     Peer {
         /// The host in the peer's certificate.
         from: HostId,
-        /// The message.
         message: Box<Message>,
     },
     /// Appends this entry if this host leads. Answered by [`Effect::Proposed`] or
@@ -61,7 +60,6 @@ pub enum Input {
     },
     /// Messages to this host were lost.
     Unreachable {
-        /// The host.
         host: HostId,
     },
     /// Hands leadership to this voter, if this host leads.
@@ -125,14 +123,12 @@ pub enum Effect {
     Proposed {
         /// The caller's id for it.
         ticket: Ticket,
-        /// Its position.
         at: LogPosition,
     },
     /// The proposal is in no log and never will be.
     Refused {
         /// The caller's id for it.
         ticket: Ticket,
-        /// The reason.
         reason: Refusal,
     },
     /// This host leads, and an entry of its own term is committed, so its log holds everything that
@@ -228,7 +224,6 @@ pub enum Halt {
         "leader {leader} has an acknowledgement of entry {acknowledged} by this host, but its log ends at {last}: this data directory is an older copy, or a second machine ran with this host's identity. The leader has these entries; remove this host from the cluster and let it join again"
     )]
     ForgotEntries {
-        /// The leader.
         leader: HostId,
         /// The last index that this host acknowledged.
         acknowledged: LogIndex,
@@ -278,7 +273,6 @@ pub enum Role {
 pub struct Status {
     /// What this host is.
     pub role: Role,
-    /// Its term.
     pub term: Term,
     /// The leader it knows of.
     pub leader: Option<HostId>,

@@ -34,7 +34,6 @@ pub enum Change {
     Promote(HostId),
     /// Take away this voter's vote. It still receives entries.
     Demote(HostId),
-    /// Remove this host.
     Remove(HostId),
 }
 

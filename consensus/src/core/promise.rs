@@ -11,7 +11,6 @@ use super::entry;
 pub enum Promise {
     /// It has given its vote of this term to this host.
     Vote {
-        /// The term.
         term: Term,
         /// The host that got the vote.
         candidate: HostId,

@@ -40,7 +40,6 @@ const ANSWER_TIME: Duration = Duration::from_secs(30);
 /// How every version refuses a request that it does not know.
 const EMPTY_REQUEST: &str = "an empty request";
 
-/// A part of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilePart {
     /// The bytes from the offset on; empty at the end.
@@ -84,9 +83,7 @@ pub enum BulkError {
     /// The host cannot be reached, or its certificate is wrong.
     #[error("connect to host {host} at {address}")]
     Connect {
-        /// The host.
         host: HostId,
-        /// Its address.
         address: SocketAddr,
         /// The cause.
         #[source]
@@ -96,13 +93,11 @@ pub enum BulkError {
     /// there.
     #[error("lost the connection to host {host}")]
     Broken {
-        /// The host.
         host: HostId,
     },
     /// The peer refused the request.
     #[error("host {host} refused the request: {reason}")]
     Refused {
-        /// The host.
         host: HostId,
         /// Its reason. Text from outside.
         reason: String,

@@ -71,7 +71,6 @@ pub enum TokenError {
     /// A part is damaged.
     #[error("the {part} of the join token is damaged; copy it whole")]
     Part {
-        /// The part.
         part: &'static str,
     },
 }
@@ -189,7 +188,6 @@ impl JoinRequest {
 pub enum Certified {
     /// The certificate was issued.
     Issued {
-        /// The certificate.
         certificate_pem: Vec<u8>,
         /// The authorities to trust.
         ca_pem: Vec<u8>,
@@ -198,7 +196,6 @@ pub enum Certified {
     },
     /// Another host signs certificates. Ask there.
     Elsewhere {
-        /// Its address.
         address: SocketAddr,
     },
     /// The request was refused.
@@ -208,7 +205,6 @@ pub enum Certified {
     },
 }
 
-/// The future of an answer.
 pub type Answer<'a> = Pin<Box<dyn Future<Output = Certified> + Send + 'a>>;
 
 /// Issues certificates, or knows the host that does. Strangers can call it, so a refusal must be
@@ -250,7 +246,6 @@ pub enum JoinError {
     /// The host cannot be reached, or does not match the token or the authority.
     #[error("connect to {address}")]
     Connect {
-        /// The address.
         address: SocketAddr,
         /// The cause.
         #[source]
@@ -259,7 +254,6 @@ pub enum JoinError {
     /// Another service listens there, such as the console.
     #[error("{address} is not a peer port; use the port for the cluster's other hosts, such as 7100")]
     OtherPort {
-        /// The address.
         address: SocketAddr,
     },
     /// The host does not match the token.
@@ -267,19 +261,16 @@ pub enum JoinError {
         "{address} belongs to another cluster than the token, or has a newer authority; create a new token there"
     )]
     OtherAuthority {
-        /// The address.
         address: SocketAddr,
     },
     /// The response took too long.
     #[error("no answer from {address} in time")]
     Silent {
-        /// The address.
         address: SocketAddr,
     },
     /// The connection was lost, or the host does not support joining.
     #[error("lost the connection to {address}")]
     Broken {
-        /// The address.
         address: SocketAddr,
     },
 }

@@ -36,7 +36,6 @@ pub enum PeerMessage {
     Forwarded {
         /// The id from [`PeerMessage::Forward`].
         ticket: u64,
-        /// The outcome.
         outcome: Bytes,
     },
 }

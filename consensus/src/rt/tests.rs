@@ -54,7 +54,6 @@ async fn another_host_replaces_a_lost_leader() {
     assert_ne!(cluster.leader().await, leader);
 }
 
-/// An input of a driver.
 enum DriverInput {
     Input(Input),
     Peer(PeerEvent),

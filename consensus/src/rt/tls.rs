@@ -296,7 +296,6 @@ pub fn authority_of(cert_pem: &[u8], ca_pem: &[u8], at: UnixTime) -> Result<Opti
     Ok(None)
 }
 
-/// A certificate in PEM.
 pub fn certificate_pem(der: &[u8]) -> String {
     pem("CERTIFICATE", der)
 }

@@ -71,7 +71,6 @@ pub type Peers = BTreeMap<HostId, Peer>;
 /// A member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
-    /// Its address.
     pub address: SocketAddr,
     /// Its incarnation, if it is in the log. A host that shows another one has lost acknowledged
     /// entries and perhaps a vote, and is rejected.
@@ -99,12 +98,10 @@ pub enum PeerInput {
     /// The peer is connected. Repeated without [`PeerInput::Disconnected`] when a new connection
     /// replaces the old one.
     Connected {
-        /// Its incarnation.
         incarnation: Incarnation,
         /// Its program version. Text from outside.
         build: String,
     },
-    /// A message of the peer.
     Message(PeerMessage),
     /// The peer is disconnected.
     Disconnected,
@@ -126,7 +123,6 @@ pub enum PeerInput {
 pub struct PeerEvent {
     /// The peer.
     pub from: HostId,
-    /// The input.
     pub input: PeerInput,
 }
 

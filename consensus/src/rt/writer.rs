@@ -31,7 +31,6 @@ use crate::core::PersistRequest;
 /// Maximum number of queued jobs. A turn of the driver makes a few at most. If the disk is this far
 /// behind, the driver waits too.
 const MAX_REQUESTS: usize = 1_024;
-/// One idle step.
 const IDLE_STEP: Duration = Duration::from_millis(10);
 /// Idle steps after which a commit index is written in a batch of its own, besides the one that it
 /// spends in [`HeldCommit`]. Recovery cannot distinguish the last batch from damage, and this keeps

@@ -18,9 +18,7 @@ use crate::time::Timestamp;
 /// The contents of a chapter that is to be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChapterPlan {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// Its first entry.
     pub first: LogIndex,

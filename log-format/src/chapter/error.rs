@@ -15,9 +15,7 @@ pub enum ChapterError {
     /// A file is damaged and must be fetched from another host.
     #[error("{file} of chapter {chapter} is damaged: {what}")]
     Damaged {
-        /// The chapter.
         chapter: ChapterNumber,
-        /// Its file.
         file: &'static str,
         /// How the damage was noticed.
         what: String,
@@ -25,37 +23,29 @@ pub enum ChapterError {
     /// A file is missing although it was not erased. A new host has yet to fetch it.
     #[error("{file} of chapter {chapter} is missing")]
     Missing {
-        /// The chapter.
         chapter: ChapterNumber,
-        /// Its file.
         file: &'static str,
     },
     /// A newer version wrote it.
     #[error("{file} of chapter {chapter} has format {format}; a newer version of palisade wrote it")]
     Newer {
-        /// The chapter.
         chapter: ChapterNumber,
-        /// Its file.
         file: &'static str,
-        /// The format.
         format: u16,
     },
     /// A seal does not follow the one before it.
     #[error("the seal of chapter {chapter} does not follow the one before it: one of them was replaced")]
     Chain {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// Another chapter than the log asks for is in its place.
     #[error("chapter {chapter} here has other bounds, or another predecessor, than in the log")]
     Other {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// The entries passed in are not those of the plan.
     #[error("chapter {chapter} needs entry {expected} next")]
     Entries {
-        /// The chapter.
         chapter: ChapterNumber,
         /// The entry that was expected.
         expected: LogIndex,

@@ -14,7 +14,6 @@ use crate::seal::Seal;
 /// The contents of a sound chapter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerifiedChapter {
-    /// Entries.
     pub entries: u64,
     /// Events, erased ones included.
     pub events: u64,

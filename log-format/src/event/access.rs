@@ -38,7 +38,6 @@ impl SignedIn {
 /// Failed sign-ins at a host since its last such report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignInsFailed {
-    /// The host.
     pub host: HostId,
     /// The first of them, by the host's clock.
     pub since: Timestamp,
@@ -64,7 +63,6 @@ impl SignInsFailed {
 /// A host has accepted these sessions in the last minutes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionsUsed {
-    /// The sessions.
     pub sessions: Vec<CredentialId>,
     /// When, by the host's clock.
     pub at: Timestamp,
@@ -81,7 +79,6 @@ impl SessionsUsed {
 /// Sessions open nothing from this entry on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionsEnded {
-    /// The sessions.
     pub sessions: Vec<CredentialId>,
     /// Why.
     pub cause: SessionEnd,

@@ -26,9 +26,7 @@ named! {
     pub enum SubjectKind {
         /// The whole cluster.
         Cluster = "cluster",
-        /// A host.
         Host = "host",
-        /// A virtual server.
         Server = "server",
         /// A named telephone system that is no virtual server.
         System = "system",
@@ -94,7 +92,6 @@ fn list_alerts(alerts: &[Alert], out: &mut Fields) {
 /// Alerts have begun, or have outlasted their silence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertsRaised {
-    /// The alerts.
     pub alerts: Vec<Alert>,
     /// Whether they are silenced, so that no message goes out.
     pub is_silenced: bool,

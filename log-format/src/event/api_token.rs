@@ -111,7 +111,6 @@ impl ApiTokensRevoked {
 /// The last use of a token at a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenUse {
-    /// The token.
     pub token: ApiTokenId,
     /// When, by the host's clock.
     pub at: Timestamp,

@@ -10,11 +10,8 @@ named! {
     /// What a batch does with each of its servers.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum BatchAction {
-        /// Starts it.
         Start = "start",
-        /// Stops it.
         Stop = "stop",
-        /// Restarts it.
         Restart = "restart",
         /// Moves it to another host.
         Move = "move",
@@ -30,7 +27,6 @@ named! {
 /// An action with its settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchWork {
-    /// The action.
     pub action: BatchAction,
     /// The target of a move; `None`: the cluster chooses one for each server.
     pub to: Option<HostId>,
@@ -41,9 +37,7 @@ pub struct BatchWork {
 /// A person has asked for the same work on many servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchOrdered {
-    /// The batch.
     pub batch: BatchId,
-    /// The work.
     pub work: BatchWork,
     /// The servers, in the order of their turns.
     pub servers: Vec<ServerId>,
@@ -86,7 +80,6 @@ pub enum BatchItemState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Turn")]
 pub struct BatchItem {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The job that does its work, if one does.
@@ -99,7 +92,6 @@ pub struct BatchItem {
 /// Turns of a batch have begun or ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchAdvanced {
-    /// The batch.
     pub batch: BatchId,
     /// The turns, as they are now.
     #[serde(rename = "turns")]
@@ -119,7 +111,6 @@ impl BatchAdvanced {
 /// The servers that still wait in a batch get no turn.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchCancelled {
-    /// The batch.
     pub batch: BatchId,
 }
 

@@ -26,7 +26,6 @@ named! {
 /// A host sees something else of a network's bridge than before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BridgeObserved {
-    /// The host.
     pub host: HostId,
     /// The network's name.
     pub network: String,

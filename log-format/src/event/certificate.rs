@@ -42,7 +42,6 @@ impl AcmeSet {
 /// The provider has chosen the names for which a customer may get certificates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateNamesGiven {
-    /// The customer.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The names; `*.example.com` stands for all below that domain.
@@ -95,7 +94,6 @@ impl CertificateChanged {
 pub struct CertificateIssued {
     /// The server; `None`: the console.
     pub server: Option<Subject>,
-    /// Its names.
     pub names: Vec<String>,
     /// The authority's directory.
     pub directory: String,
@@ -216,7 +214,6 @@ impl CertificateInstalled {
 pub struct CertificateNoted {
     /// The server.
     pub subject: Subject,
-    /// Its names.
     pub names: Vec<String>,
     /// The authority's directory.
     pub directory: String,

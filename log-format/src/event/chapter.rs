@@ -26,7 +26,6 @@ impl ChapterCut {
 /// The leader's seal of a chapter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChapterSealed {
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// The seal's hash.
     pub seal: [u8; 32],
@@ -43,9 +42,7 @@ impl ChapterSealed {
 /// A host signed a seal with the key that it announced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealWitnessed {
-    /// The chapter.
     pub chapter: ChapterNumber,
-    /// The host.
     pub host: HostId,
     /// Its Ed25519 signature of the seal's hash (RFC 8032), 64 bytes.
     pub signature: Vec<u8>,
@@ -63,9 +60,7 @@ impl SealWitnessed {
 /// A host has saved the state at the end of a chapter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateSaved {
-    /// The chapter.
     pub chapter: ChapterNumber,
-    /// The host.
     pub host: HostId,
     /// The form of the state. Only states of one form can be compared.
     pub form: u32,
@@ -106,7 +101,6 @@ impl RetentionCut {
 /// Counts that remain of a chapter's attack data, without addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttackRolledUp {
-    /// The chapter.
     pub chapter: ChapterNumber,
     /// The counts, in order of day, host and attack.
     pub counts: Vec<AttackCount>,
@@ -127,7 +121,6 @@ impl AttackRolledUp {
 pub struct AttackCount {
     /// The first moment of the day, UTC.
     pub day: Timestamp,
-    /// The host.
     pub host: HostId,
     /// SIP method or protocol.
     pub attack: AttackKind,

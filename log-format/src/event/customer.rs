@@ -13,7 +13,6 @@ use crate::time::Timestamp;
 /// for that network on either list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerListed {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Which of its lists.
@@ -39,12 +38,10 @@ impl CustomerListed {
 /// A user removed a network from a list of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerDelisted {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Which of its lists.
     pub list: AddressList,
-    /// The network.
     pub network: IpNet,
 }
 
@@ -59,7 +56,6 @@ impl CustomerDelisted {
 /// The blocks of an address do not apply at the systems of one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerUnblocked {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The blocked address.
@@ -79,7 +75,6 @@ impl CustomerUnblocked {
 /// The blocks of an address apply at a partition's systems again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnblockEnded {
-    /// The address.
     pub source: IpAddr,
     /// The partition; `None`: every partition that has unblocked it.
     #[serde(rename = "partition")]
@@ -96,7 +91,6 @@ impl UnblockEnded {
 /// A partition chose the countries that may reach its systems.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerCountriesSet {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Its countries.
@@ -133,7 +127,6 @@ impl NetworkOffered {
 /// The users and tokens of a partition open nothing, and its servers do not run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerSuspended {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The provider's reason; may be empty.
@@ -156,7 +149,6 @@ impl CustomerSuspended {
 /// The suspension of a partition is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerResumed {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
 }
@@ -171,7 +163,6 @@ impl CustomerResumed {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PartitionDescribed")]
 pub struct CustomerDescribed {
-    /// The customer.
     #[serde(rename = "partition")]
     pub customer: String,
     /// His name as people write it.

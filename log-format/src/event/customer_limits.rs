@@ -8,7 +8,6 @@ use crate::ids::{TaskId, ServerId};
 /// The provider has set limits for one server of a customer, or for all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitsImposed {
-    /// The customer's partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The server; `None`: every server of the partition.
@@ -32,7 +31,6 @@ impl LimitsImposed {
 /// A customer has asked for a job that makes no server, so what it takes counts for his quotas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskCharged {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
 }
@@ -62,7 +60,6 @@ impl VolumeMeasured {
 /// A cluster whose state was restored had a server with these settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerRemembered {
-    /// The server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// Its settings.

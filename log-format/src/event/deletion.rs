@@ -74,7 +74,6 @@ impl ServerPurged {
 /// A user of a partition that is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptUser {
-    /// The user.
     pub user: UserId,
     /// Role, partitions and names.
     pub profile: Profile,
@@ -83,7 +82,6 @@ pub struct KeptUser {
 /// The removal of a partition, which begins in the same entry, can be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerKept {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// When its data is erased at the latest.

@@ -21,7 +21,6 @@ pub struct AddressBlocked {
     pub scope: Scope,
     /// [`Sanction::SoftBlock`] (SIP ports only) or [`Sanction::Block`].
     pub sanction: Sanction,
-    /// Why.
     pub reason: BlockReason,
     /// When it ends.
     pub until: Timestamp,
@@ -49,7 +48,6 @@ impl AddressBlocked {
 pub enum BlockReason {
     /// A rule was triggered.
     Attack {
-        /// The rule.
         rule: Rule,
         /// SIP method or protocol.
         attack: AttackKind,
@@ -102,7 +100,6 @@ pub enum Actor {
 /// All blocks of an address ended, and its own place on the denylist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressReleased {
-    /// The address.
     pub source: IpAddr,
     /// Why.
     pub cause: ReleaseCause,
@@ -145,7 +142,6 @@ impl ReleaseCause {
 pub struct AddressDenied {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// Why.
     pub reason: DenyReason,
     /// Its end; `None`: until an administrator removes it.
     pub until: Option<Timestamp>,
@@ -232,7 +228,6 @@ named! {
 /// administrator removes a network from the denylist that is not on it, its temporary block ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressDelisted {
-    /// The list.
     pub list: AddressList,
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,

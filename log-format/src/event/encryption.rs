@@ -107,7 +107,6 @@ impl HostEncryption {
 /// A host has new keys, or its tunnels have changed their encryption.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EncryptionObserved {
-    /// The host.
     pub host: HostId,
     /// What it sees.
     pub seen: HostEncryption,

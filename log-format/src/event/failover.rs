@@ -51,7 +51,6 @@ impl FailoverSet {
 /// A job waits for a moment without a call until a deadline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskDeadlineSet {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
     /// The seconds from this event until the deadline.
@@ -68,7 +67,6 @@ impl TaskDeadlineSet {
 /// A host is to be emptied of its servers, or to get them back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrainSet {
-    /// The host.
     pub host: HostId,
     /// Whether the host is emptied, and takes no new servers.
     pub is_draining: bool,

@@ -25,9 +25,7 @@ pub enum HostFault {
 /// A host's fault has begun, or is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultObserved {
-    /// The host.
     pub host: HostId,
-    /// The fault.
     pub fault: HostFault,
     /// For how many seconds it has lasted already; `None`: it is over.
     pub seconds: Option<u32>,

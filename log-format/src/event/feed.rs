@@ -10,7 +10,6 @@ use super::{Actor, FeedEvent, Fields, RuleMode, SharedFile, Text};
 pub struct FeedSubscribed {
     /// Its name in this cluster.
     pub feed: Text,
-    /// Its URL.
     pub url: Text,
     /// How long each fetched file stays in force, in seconds.
     pub lasts_seconds: u64,
@@ -78,7 +77,6 @@ impl FeedRefreshed {
 pub struct FeedFailed {
     /// Its name.
     pub feed: Text,
-    /// Why.
     pub reason: Text,
 }
 

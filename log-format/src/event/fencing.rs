@@ -37,7 +37,6 @@ impl NetworkFenceSet {
 /// The cluster has a key with which its hosts sign their frames on the phones' networks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceKeySet {
-    /// The key.
     pub key: Sealed,
 }
 
@@ -79,7 +78,6 @@ pub struct GuestPath {
 /// A host has found something new on a guest's path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PathProbed {
-    /// The host.
     pub host: HostId,
     /// The network's name.
     pub network: String,
@@ -121,7 +119,6 @@ named! {
 pub struct FenceStageSet {
     /// The servers, at most [`Self::MAX`].
     pub servers: Vec<ServerId>,
-    /// The stage.
     pub stage: FenceStage,
 }
 
@@ -159,7 +156,6 @@ impl ServersAsked {
 pub struct ServerRanAlone {
     /// The server.
     pub subject: Subject,
-    /// That host.
     pub host: HostId,
     /// The server's epoch from now on. The one before it belongs to the data that is left behind.
     pub epoch: Epoch,

@@ -8,9 +8,7 @@ use crate::seal::hex;
 /// A field of an event, without secrets. A name may occur several times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field {
-    /// Its name.
     pub name: &'static str,
-    /// Its value.
     pub value: Value,
 }
 

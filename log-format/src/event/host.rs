@@ -30,7 +30,6 @@ impl HostEvent {
 /// A host belongs to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostEnrolled {
-    /// The host.
     pub host: HostId,
     /// The name that people see.
     pub name: Text,
@@ -85,7 +84,6 @@ impl HostRole {
 /// A host answers again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostActive {
-    /// The host.
     pub host: HostId,
 }
 
@@ -98,7 +96,6 @@ impl HostActive {
 /// A host has not answered for fifteen seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostInactive {
-    /// The host.
     pub host: HostId,
     /// When the leader last received a message from it.
     pub last_heard: Timestamp,
@@ -115,7 +112,6 @@ impl HostInactive {
 /// A host no longer belongs to the cluster; its id is never used again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostRemoved {
-    /// The host.
     pub host: HostId,
     /// Who removed it.
     pub by: Actor,
@@ -132,7 +128,6 @@ impl HostRemoved {
 /// A host signs chapter seals with this key from now on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostKeyAnnounced {
-    /// The host.
     pub host: HostId,
     /// Its Ed25519 public key (RFC 8032).
     pub key: [u8; 32],
@@ -149,7 +144,6 @@ impl HostKeyAnnounced {
 /// A host runs other versions than it has last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostVersionsReported {
-    /// The host.
     pub host: HostId,
     /// The version of Palisade.
     pub version: Text,
@@ -178,7 +172,6 @@ pub struct AddressChange {
 /// A host has reported other addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostRenumbered {
-    /// The host.
     pub host: HostId,
     /// Its own addresses, which are never blocked.
     pub addresses: Vec<IpAddr>,
@@ -221,7 +214,6 @@ impl HostReplaced {
 /// reaches a leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSwitched {
-    /// The host.
     pub host: HostId,
     /// Watch: it blocks nothing, whatever the settings say.
     pub mode: EnforcementMode,
@@ -245,7 +237,6 @@ impl HostSwitched {
 /// decided by the cluster, from any host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostModeSet {
-    /// The host.
     pub host: HostId,
     /// Watch: it records attacks and blocks nothing, whatever the settings say.
     pub mode: EnforcementMode,
@@ -269,7 +260,6 @@ impl HostModeSet {
 /// them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpoolDropped {
-    /// The host.
     pub host: HostId,
     /// The first missing number.
     pub from: OriginSequence,

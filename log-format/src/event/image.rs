@@ -67,7 +67,6 @@ impl ImageDefined {
 /// A pool holds an unpacked image, and other pools can fetch the image from there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageUnpacked {
-    /// The image.
     pub image: ImageId,
     /// The pool, with its host.
     pub place: PoolRef,

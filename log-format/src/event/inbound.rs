@@ -67,7 +67,6 @@ impl FromStr for OpenTo {
 /// Ports of a server that only the named sources reach.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PortRule {
-    /// Their protocol.
     pub protocol: Protocol,
     /// The ports at the server. For a forward, those that it leads to.
     pub ports: PortRange,

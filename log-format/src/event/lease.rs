@@ -32,7 +32,6 @@ pub struct LeasePolicy {
 /// A host has set the terms of its leases.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeasePolicySet {
-    /// The host.
     pub host: HostId,
     /// The new terms.
     #[serde(rename = "terms")]

@@ -61,7 +61,6 @@ named! {
 /// Quotas of a partition changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotasSet {
-    /// The partition.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The quotas that changed, each with its new amount; `None`: the default.
@@ -111,7 +110,6 @@ impl Capacity {
 /// A host's capacity differs markedly from its last report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CapacityMeasured {
-    /// The host.
     pub host: HostId,
     /// The host's capacity now.
     pub capacity: Capacity,
@@ -132,7 +130,6 @@ impl CapacityMeasured {
 /// A pool has become nearly full, or has room again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolJudged {
-    /// The pool.
     pub place: PoolRef,
     /// Whether the pool is nearly full.
     pub is_nearly_full: bool,

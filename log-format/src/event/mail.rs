@@ -56,7 +56,6 @@ named! {
 /// Where a mail account gets its access tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailOauth {
-    /// The provider.
     pub provider: OauthProvider,
     /// The URL of the token endpoint.
     pub token_url: String,
@@ -224,7 +223,6 @@ pub struct MailChoice {
 /// A user chose which notifications to receive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailChosen {
-    /// The user.
     pub user: Person,
     /// The notifications that the user wants.
     pub choice: MailChoice,
@@ -242,7 +240,6 @@ impl MailChosen {
 /// A user chose whether to get mails about alerts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertMailsChosen {
-    /// The user.
     pub user: Person,
     /// Whether the user wants them.
     pub is_wanted: bool,
@@ -297,7 +294,6 @@ impl WebhookTested {
 /// An administrator asked for log-in details to be mailed to a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoginMailOrdered {
-    /// The user.
     pub user: Person,
     /// The encrypted secret of the set-password link. The key that decrypts it is deleted once the
     /// mail is sent.

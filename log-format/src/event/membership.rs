@@ -34,7 +34,6 @@ impl JoinTokenIssued {
 /// A token is void.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinTokenRevoked {
-    /// The token.
     pub token: JoinTokenId,
     /// Who revoked it.
     pub by: Actor,
@@ -87,7 +86,6 @@ impl AuthorityRetired {
 pub struct ClusterForced {
     /// The host that continued.
     pub host: HostId,
-    /// The previous cluster.
     pub previous: ClusterId,
     /// The previous members, in order.
     pub members: Vec<HostId>,
@@ -111,7 +109,6 @@ impl ClusterForced {
 /// The damaged end of a host's log was cut off: acknowledged entries may be lost.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TailLossAccepted {
-    /// The host.
     pub host: HostId,
     /// The last entry that was kept.
     pub last: LogIndex,

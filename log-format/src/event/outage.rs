@@ -83,7 +83,6 @@ pub struct ServerOutage {
 /// A server serves again. An outage without a length was none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageEnded {
-    /// The outage.
     pub outage: ServerOutage,
     /// When the server answered again.
     pub until: Timestamp,

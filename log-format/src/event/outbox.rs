@@ -38,7 +38,6 @@ pub enum Topic {
     },
     /// An API token that expires soon.
     TokenEnds {
-        /// The token.
         token: ApiTokenId,
         /// The token's name.
         name: String,
@@ -82,7 +81,6 @@ pub enum Topic {
     },
     /// A host reports that its firewall fails.
     FirewallFailing {
-        /// The host.
         host: HostId,
         /// The last log entry that the host's kernel enforces. It distinguishes this failure from
         /// the next one.
@@ -95,7 +93,6 @@ pub enum Topic {
     Abuse {
         /// The position of the causing event in its log entry.
         ordinal: u16,
-        /// The kind of abuse.
         kind: Abuse,
         /// The address of the abused telephone system. Mails are rate-limited per system and kind.
         system: IpAddr,
@@ -111,7 +108,6 @@ pub enum Topic {
     /// needs log format level 13.
     #[serde(rename = "PartitionAttack")]
     CustomerAttack {
-        /// The customer's partition.
         #[serde(rename = "partition")]
         customer: String,
         /// The blocked source, or else the victim. No second mail about it follows for an hour.
@@ -120,7 +116,6 @@ pub enum Topic {
     /// The attacks of one day on a customer's systems. This variant needs log format level 13.
     #[serde(rename = "PartitionSummary")]
     CustomerSummary {
-        /// The customer's partition.
         #[serde(rename = "partition")]
         customer: String,
         /// The day, counted from 1970-01-01.
@@ -140,7 +135,6 @@ pub enum Topic {
     /// end of an outage. This variant needs log format level 16.
     #[serde(rename = "PartitionAlerts")]
     CustomerAlerts {
-        /// The customer's partition.
         #[serde(rename = "partition")]
         customer: String,
     },
@@ -199,7 +193,6 @@ impl Topic {
 pub enum Addressees {
     /// To each of these e-mail addresses, in a mail of its own.
     Mail(Vec<String>),
-    /// To the webhook.
     Webhook,
 }
 
@@ -226,7 +219,6 @@ impl MessagesQueued {
 /// One attempt to deliver a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The message.
     pub message: MessageNumber,
     /// The number of the attempt, counted from 1 for each message.
     pub number: u32,
@@ -246,7 +238,6 @@ impl Attempt {
 /// A host claimed a message, so that no other host sends it at the same time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageClaimed {
-    /// The attempt.
     pub attempt: Attempt,
 }
 
@@ -259,7 +250,6 @@ impl MessageClaimed {
 /// The mail server or the webhook accepted a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageSent {
-    /// The attempt.
     pub attempt: Attempt,
 }
 
@@ -285,7 +275,6 @@ named! {
 /// An attempt failed, or its result is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageFailed {
-    /// The attempt.
     pub attempt: Attempt,
     /// Whether the failure affects this message or the whole queue.
     #[serde(rename = "setback")]
@@ -306,7 +295,6 @@ impl MessageFailed {
 /// An attempt failed, and the server wants no other for some time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageDeferred {
-    /// The attempt.
     pub attempt: Attempt,
     /// How long the whole queue waits.
     pub seconds: u32,

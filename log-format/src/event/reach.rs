@@ -152,7 +152,6 @@ impl NetworkReachSet {
 /// A host has found other public addresses on its machine, or has closed itself to guests.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublicAddressesFound {
-    /// The host.
     pub host: HostId,
     /// The addresses, sorted.
     pub addresses: Vec<IpAddr>,

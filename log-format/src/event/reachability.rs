@@ -12,7 +12,6 @@ use crate::ids::HostId;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Outside")]
 pub struct OutsideAddress {
-    /// The address.
     pub address: IpAddr,
     /// The forwards, sorted.
     pub forwards: Vec<Forward>,
@@ -38,7 +37,6 @@ pub struct Forwards {
 /// give them to a server: in the settings of a copy they say what its original had.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Reachability {
-    /// The forwards.
     pub forwards: Option<Forwards>,
     /// The names in DNS.
     pub names: Vec<String>,

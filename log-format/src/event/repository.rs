@@ -22,7 +22,6 @@ pub struct Repository {
 pub struct RepositoryDefined {
     /// The dataset's name.
     pub dataset: String,
-    /// The repository.
     pub repository: Repository,
 }
 
@@ -221,7 +220,6 @@ impl ServerAdopted {
 pub struct RepositoryLocated {
     /// The repository's dataset.
     pub dataset: String,
-    /// The host.
     pub host: crate::ids::HostId,
     /// Whether another machine holds the folder.
     pub is_remote: bool,

@@ -34,7 +34,6 @@ impl RoundClaimed {
 pub struct RoutinesBegun {
     /// The time on the leader's clock. The copies hold all that was written before it.
     pub at: Timestamp,
-    /// The servers.
     pub servers: Vec<ServerId>,
 }
 
@@ -74,7 +73,6 @@ impl RoutinesAdvanced {
 /// A host has removed snapshots that routine copies had displaced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpentPointsRemoved {
-    /// The host.
     pub host: HostId,
     /// For each, its spent snapshot on that host which is first by pool and id.
     pub servers: Vec<ServerId>,

@@ -54,9 +54,7 @@ named! {
     /// The protocol of a forward.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Protocol {
-        /// UDP.
         Udp = "udp",
-        /// TCP.
         Tcp = "tcp",
     }
 }
@@ -64,7 +62,6 @@ named! {
 /// Ports of an outside address that lead to a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Forward {
-    /// Their protocol.
     pub protocol: Protocol,
     /// The ports at the outside address.
     pub ports: PortRange,
@@ -115,9 +112,7 @@ impl ForwardSet {
 /// A hook has brought an address to a host, or has failed there for the first time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressRouted {
-    /// The address.
     pub address: IpAddr,
-    /// The host.
     pub host: HostId,
     /// Why the hook has failed.
     pub problem: Option<String>,
@@ -134,7 +129,6 @@ impl AddressRouted {
 /// A host has found how many requests the provider behind a hook takes in an hour.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookLimitFound {
-    /// The host.
     pub host: HostId,
     /// The hook's name.
     pub hook: String,

@@ -47,7 +47,6 @@ impl SnapshotPurpose {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Point")]
 pub struct RecoveryPoint {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The snapshot.
@@ -322,7 +321,6 @@ impl SkipReason {
 /// request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunClaimed {
-    /// The run.
     pub run: RunId,
     /// The schedule's name.
     pub schedule: String,

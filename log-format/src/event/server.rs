@@ -11,7 +11,6 @@ use crate::ids::{HostId, ServerId};
 /// A pool of a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PoolRef {
-    /// The host.
     pub host: HostId,
     /// The pool's name on that host.
     pub pool: String,
@@ -27,7 +26,6 @@ impl PoolRef {
 /// The capabilities of a host's engine service have changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostCapabilitiesReported {
-    /// The host.
     pub host: HostId,
     /// The service's capabilities; `None`: the service does not answer.
     #[serde(rename = "survey")]
@@ -113,7 +111,6 @@ impl NetworkRemoved {
 /// The id, name and partition by which an event refers to a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
-    /// The server's id.
     pub id: ServerId,
     /// The server's name at the time of the event.
     pub name: String,
@@ -158,7 +155,6 @@ impl ServerAdded {
 /// container gets addresses and options at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerChanged {
-    /// The virtual server.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The new settings.

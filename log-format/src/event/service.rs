@@ -92,7 +92,6 @@ impl FromStr for HealthCheckSetting {
 pub struct SipAnswered {
     /// The server.
     pub subject: Subject,
-    /// The port.
     pub port: u16,
 }
 
@@ -120,7 +119,6 @@ pub struct PhonesBack {
 /// An address whose phones are not all back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingOffice {
-    /// The address.
     pub address: IpAddr,
     /// Its phones that are missing.
     pub phones: u32,
@@ -172,7 +170,6 @@ impl Display for PhonesBack {
 pub struct PhonesCounted {
     /// The server.
     pub subject: Subject,
-    /// The task.
     #[serde(rename = "job")]
     pub task: TaskId,
     /// What its host has counted.

@@ -42,7 +42,6 @@ impl SettingsChanged {
 /// version stays, because the administrator's form does not show it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GeoDatabaseChosen {
-    /// The file.
     pub file: SharedFile,
     /// When its publisher built it.
     pub built_at: Timestamp,
@@ -148,7 +147,6 @@ pub enum SettingChange {
     Mode(EnforcementMode),
     /// What happens when a rule is triggered.
     RuleMode {
-        /// The rule.
         rule: Rule,
         /// Its new mode.
         mode: RuleMode,
@@ -204,7 +202,6 @@ named! {
         /// The ports of signalling and provisioning, so that calls of others behind the same
         /// address continue.
         Signalling = "signalling",
-        /// Everything.
         Everything = "everything",
         /// As `signalling`. A blocked address also loses all other ports of the virtual servers.
         Servers = "servers",

@@ -14,7 +14,6 @@ use crate::time::Timestamp;
 pub struct Site {
     /// The other cluster's name in this one.
     pub name: String,
-    /// The pairing.
     pub id: PairingId,
     /// This cluster's key and certificate for the pairing, encrypted.
     pub key: Sealed,
@@ -129,7 +128,6 @@ pub struct SitePointExpected {
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The recovery point.
     pub point: RecoveryPointId,
     /// The pool that receives it.
     pub place: PoolRef,
@@ -150,7 +148,6 @@ pub struct SitePointReceived {
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The recovery point.
     pub point: RecoveryPointId,
     /// When it arrived, by this cluster's clock.
     pub at: Timestamp,

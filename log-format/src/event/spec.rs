@@ -12,7 +12,6 @@ use super::{AddressFilter, AllowedAddress, EngineKind, Fields, Mac, Rule, RuleMo
 pub struct NicAddress {
     /// The name of the network to which the address belongs.
     pub network: String,
-    /// The address.
     pub address: IpAddr,
 }
 

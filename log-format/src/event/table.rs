@@ -281,9 +281,7 @@ events! {
     Access(AccessEvent) {
         /// A user signed in.
         0x0701 SignedIn(SignedIn), schema 1, Audit, level 1;
-        /// Sign-ins failed.
         0x0702 SignInsFailed(SignInsFailed), schema 1, Audit, level 1;
-        /// Sessions ended.
         0x0703 SessionsEnded(SessionsEnded), schema 1, Audit, level 1;
         /// The caller and credential behind the other events of the entry.
         0x0704 ChangeRequested(ChangeRequested), schema 1, Audit, level 1;
@@ -416,7 +414,6 @@ events! {
         0x0c09 ServerRemoved(ServerRemoved) as "VpsRemoved", schema 1, Audit, level 4;
         /// A job began.
         0x0c0a TaskStarted(TaskStarted) as "JobStarted", schema 1, Audit, level 4;
-        /// A step of a job is done.
         0x0c0b TaskStepDone(TaskStepDone) as "JobStepDone", schema 1, Control, level 4;
         /// An attempt at a step failed, and another one follows.
         0x0c0c TaskStepFailed(TaskStepFailed) as "JobStepFailed", schema 1, Control, level 4;

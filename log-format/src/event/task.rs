@@ -25,7 +25,6 @@ pub enum Source {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "JobKind")]
 pub enum TaskKind {
-    /// Make a pool.
     MakePool {
         /// The new pool's storage technology.
         kind: StoreKind,
@@ -131,7 +130,6 @@ pub enum TaskKind {
     Tidy(String),
     /// Run the command of a batch in a virtual server, and see that it still serves.
     Update {
-        /// The batch.
         batch: BatchId,
         /// The label of the snapshot that is taken before.
         label: String,
@@ -200,7 +198,6 @@ impl TaskKind {
 /// host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskStarted {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
     /// The virtual server that the job works on; `None` if it works on a pool or an image.
@@ -271,7 +268,6 @@ named! {
     /// A step of a job. Every step is safe to repeat.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Step {
-        /// Make the pool.
         MakePool = "make_pool",
         /// Take a snapshot.
         Snapshot = "snapshot",
@@ -283,7 +279,6 @@ named! {
         LastSnapshot = "last_snapshot",
         /// Send the snapshot of the stopped server to the target host.
         LastSend = "last_send",
-        /// Make the volume.
         MakeVolume = "make_volume",
         /// Test-boot the new volume without a network.
         Try = "try",
@@ -354,7 +349,6 @@ named! {
 /// Sets the steps of a job, replacing the default steps for its kind of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskPlanned {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
     /// All steps of the job, including those already done.
@@ -420,13 +414,10 @@ impl Output {
     }
 }
 
-/// A step is done.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskStepDone {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// The step.
     pub step: Step,
     /// The step's result.
     pub output: Output,
@@ -467,10 +458,8 @@ impl TaskStepDone {
 /// An attempt at a step failed, and another one follows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskStepFailed {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// The step.
     pub step: Step,
     /// Why the attempt failed.
     pub problem: Problem,
@@ -488,7 +477,6 @@ impl TaskStepFailed {
 /// A job that creates a virtual server was handed to another host, under a new epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskHandedOver {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
     /// The host and pool in which the server is now created.
@@ -528,7 +516,6 @@ impl TaskOutcome {
 /// A job ended. Other events in the same log entry record the consequences.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskEnded {
-    /// The job.
     #[serde(rename = "job")]
     pub task: TaskId,
     /// The virtual server that the job worked on; `None` if the job was to create a pool.
@@ -559,7 +546,6 @@ pub enum LeftoverKind {
     /// The former host's volume after a takeover, with its epoch. It may hold newer data, so it is
     /// saved as the given snapshot before removal.
     Diverged(Epoch, RecoveryPointId),
-    /// A snapshot.
     Snapshot(RecoveryPointId),
     /// The host's connection to the server's image in a shared pool. The data stays.
     Attachment(Epoch),

@@ -178,7 +178,6 @@ impl HomeCountrySet {
 pub struct TollCallsAllowed {
     /// The virtual server.
     pub subject: Subject,
-    /// The destinations.
     #[serde(rename = "tolls")]
     pub destinations: Vec<Toll>,
 }
@@ -199,9 +198,7 @@ pub struct TollLoad {
     pub minutes: u32,
     /// The answered calls at one time.
     pub at_once: u32,
-    /// The calls of a day.
     pub calls_a_day: u32,
-    /// The minutes of a day.
     pub minutes_a_day: u32,
 }
 
@@ -258,7 +255,6 @@ impl CallBaselineLearned {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "PartitionTollsSet")]
 pub struct CustomerTollFraudSet {
-    /// The customer.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The mode of the rule `account-fraud`; `None`: the cluster's.

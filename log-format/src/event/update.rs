@@ -22,9 +22,7 @@ pub struct UpdateCommand {
 /// The batch that the same entry begins runs this command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateDefined {
-    /// The batch.
     pub batch: BatchId,
-    /// The command.
     pub command: UpdateCommand,
 }
 

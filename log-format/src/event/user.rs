@@ -137,7 +137,6 @@ impl UserCreated {
 /// A user was edited, suspended or activated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserChanged {
-    /// The user.
     pub user: UserId,
     /// The profile until now.
     pub before: Box<Profile>,
@@ -159,7 +158,6 @@ impl UserChanged {
 /// A user was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserRemoved {
-    /// The user.
     pub user: Person,
 }
 
@@ -173,9 +171,7 @@ impl UserRemoved {
 /// A user may set a new password through a link. An earlier link is void.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordLinkIssued {
-    /// The user.
     pub user: Person,
-    /// The link.
     pub link: PasswordLink,
 }
 
@@ -190,7 +186,6 @@ impl PasswordLinkIssued {
 /// A user has a new password.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordSet {
-    /// The user.
     pub user: Person,
     /// Its hash.
     pub password: Sealed,
@@ -212,7 +207,6 @@ impl PasswordSet {
 /// The second factor that a user showed. Each is accepted once in the whole cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Factor {
-    /// None.
     None,
     /// The authenticator's code for this step of 30 seconds since 1970.
     Step(u64),
@@ -234,7 +228,6 @@ impl Factor {
 /// A user signs in with a second factor from now on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TotpEnrolled {
-    /// The user.
     pub user: Person,
     /// The authenticator's seed.
     pub seed: Sealed,
@@ -255,7 +248,6 @@ impl TotpEnrolled {
 /// A user has no second factor any more.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TotpRemoved {
-    /// The user.
     pub user: Person,
 }
 
@@ -269,7 +261,6 @@ impl TotpRemoved {
 /// A wrong second factor came with the right password or link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TotpFailed {
-    /// The user.
     pub user: Person,
 }
 
@@ -283,7 +274,6 @@ impl TotpFailed {
 /// A user signed in with e-mail address and password.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserSignedIn {
-    /// The user.
     pub user: Person,
     /// The session.
     pub began: SignedIn,

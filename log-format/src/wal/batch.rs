@@ -21,7 +21,6 @@ const NONCE_AT: usize = 8;
 /// Offset of the header's checksum, which covers everything before it.
 const HEADER_CRC_AT: usize = 76;
 
-/// A batch's header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
     pub(crate) body_length: u32,

@@ -9,7 +9,6 @@ use crate::ids::LogIndex;
 /// Data bytes read ahead by [`Entries`].
 const READ_AHEAD: u64 = 1 << 20;
 
-/// A source of entries.
 pub trait EntrySource {
     /// The entries from `from` until before `until`: as many as have `max_bytes` of data together,
     /// but at least one if the range is not empty.

@@ -25,9 +25,7 @@ pub enum AppendError {
     /// The batch is too large. Nothing was written.
     #[error("a batch of {size} bytes, the limit is {limit}")]
     TooLarge {
-        /// Its size.
         size: usize,
-        /// The limit.
         limit: usize,
     },
     /// The entries do not follow those of the log, or each other. Nothing was written.
@@ -35,7 +33,6 @@ pub enum AppendError {
     Gap {
         /// The first entry's index.
         first: LogIndex,
-        /// The log's last index.
         last: LogIndex,
     },
     /// The entries would replace committed ones. Nothing was written.
@@ -43,7 +40,6 @@ pub enum AppendError {
     Committed {
         /// The first entry's index.
         first: LogIndex,
-        /// The commit index.
         commit: LogIndex,
     },
     /// Term or commit index is less than before. Nothing was written.
@@ -52,7 +48,6 @@ pub enum AppendError {
     /// The commit index is beyond the last entry. Nothing was written.
     #[error("commit index {commit} is beyond the last entry {last}")]
     CommitBeyond {
-        /// The commit index.
         commit: LogIndex,
         /// The last entry's index.
         last: LogIndex,
@@ -60,9 +55,7 @@ pub enum AppendError {
     /// A snapshot's position and the commit index that comes with it differ. Nothing was written.
     #[error("a snapshot at {position} with commit index {commit}")]
     Snapshot {
-        /// The position.
         position: LogPosition,
-        /// The commit index.
         commit: LogIndex,
     },
     /// The member list is not sorted, or too long. Nothing was written.
@@ -92,7 +85,6 @@ pub enum ReadError {
     /// The disk returned other bytes than were written.
     #[error("batch {batch} at byte {offset} was damaged after the log was opened")]
     Damaged {
-        /// The batch.
         batch: BatchNumber,
         /// Its place in its file.
         offset: u64,
@@ -100,7 +92,6 @@ pub enum ReadError {
     /// The checksum is right, but the contents are invalid.
     #[error("batch {batch} has invalid contents")]
     Content {
-        /// The batch.
         batch: BatchNumber,
         /// Why.
         #[source]

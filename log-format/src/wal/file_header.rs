@@ -19,7 +19,6 @@ const NONCE_AT: usize = 52;
 /// Offset of the time, counted from the end of the header: time, file bytes and checksum.
 const CREATED_AT_BEFORE_END: usize = 20;
 
-/// A file's header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FileHeader {
     pub(crate) identity: WalIdentity,

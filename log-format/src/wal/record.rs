@@ -23,7 +23,6 @@ const KIND_FILLER: u8 = 5;
 
 /// Contents of a filler record: enough bits that no single one matters.
 const FILLER: [u8; 8] = [0xff; 8];
-/// Bytes of a filler record.
 pub(crate) const FILLER_BYTES: usize = RECORD_HEADER + FILLER.len();
 
 /// What a record is.
@@ -79,7 +78,6 @@ pub enum ContentError {
     Index {
         /// Which record of the batch.
         ordinal: u32,
-        /// The index found.
         found: LogIndex,
         /// The index due.
         expected: LogIndex,

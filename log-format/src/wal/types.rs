@@ -11,9 +11,7 @@ use crate::time::Timestamp;
 /// The owner of a log. Written into every file; a log with another identity is never opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WalIdentity {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The host.
     pub host: HostId,
     /// The host's incarnation.
     pub incarnation: Incarnation,
@@ -143,11 +141,9 @@ pub struct Recovered {
 /// A place between or after batches that was not zero as it must be: bit rot outside of any batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stray {
-    /// The file.
     pub file: PathBuf,
     /// Where the place begins.
     pub offset: u64,
-    /// Its length.
     pub length: u64,
 }
 
@@ -165,7 +161,6 @@ pub enum TailEnd {
     Clean,
     /// In an unfinished batch that was never acknowledged. Its remains were zeroed.
     Torn {
-        /// The file.
         file: WalSequence,
         /// Where the batch began.
         offset: u64,

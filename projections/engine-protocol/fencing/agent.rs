@@ -93,7 +93,6 @@ pub enum AgentAction {
 /// A server that runs on this host, and that its gateway fences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalServer {
-    /// The server.
     pub server: ServerId,
     /// The name of its network.
     pub network: String,

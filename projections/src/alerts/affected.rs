@@ -81,7 +81,6 @@ impl FailoverOutcome {
 /// A row of an alert's table.
 #[derive(Debug, Clone, Copy)]
 pub struct Affected<'a> {
-    /// The server.
     pub server: &'a Subject,
     /// What becomes of it, in an open alert about its host or its pool.
     pub outcome: Option<FailoverOutcome>,

@@ -39,7 +39,6 @@ pub struct DirectFindings {
 /// The beginning or the end of an alert, for one addressee.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectMessage {
-    /// The alert.
     pub alert: Alert,
     /// Whether the alert is over.
     pub is_end: bool,

@@ -48,7 +48,6 @@ pub struct OwnFacts {
 /// A background task that fails.
 #[derive(Debug, Clone)]
 pub struct FailingBackgroundTask {
-    /// Its name.
     pub name: &'static str,
     /// Its last error.
     pub problem: String,
@@ -57,7 +56,6 @@ pub struct FailingBackgroundTask {
 /// What a host has seen of a server that is to run.
 #[derive(Debug, Clone, Default)]
 pub struct ServerFacts {
-    /// The server.
     pub id: ServerId,
     /// Whether it serves; `None` if the engine service does not tell.
     pub condition: Option<ServerCondition>,

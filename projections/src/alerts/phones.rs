@@ -21,7 +21,6 @@ const RETURN_AFTER_BLOCK: Duration = Duration::from_secs(300);
 pub enum Side {
     /// The telephone system.
     System,
-    /// One of its carriers.
     Carrier,
     /// An office with its phones.
     Office,

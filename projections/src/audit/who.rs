@@ -50,7 +50,6 @@ impl WhoKind {
 pub struct Who {
     /// How they are known.
     pub kind: WhoKind,
-    /// The user's id.
     pub user_id: Option<String>,
     /// The name; for a user without one the e-mail address.
     pub name: String,

@@ -50,7 +50,6 @@ pub const MAX_BATCH: usize = 64;
 /// One block of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockItem {
-    /// The address.
     pub source: IpAddr,
     /// For how long; `None`: as long as a first dynamic block.
     pub seconds: Option<u64>,
@@ -116,7 +115,6 @@ pub enum CommandBody {
     Observe(AttackEvent),
     /// Block an address for a time.
     BlockAddress {
-        /// The address.
         source: IpAddr,
         /// For how long; `None`: as long as a first dynamic block.
         seconds: Option<u64>,
@@ -131,21 +129,18 @@ pub enum CommandBody {
     /// Add networks to a list: all of them, or none if one is refused. They replace existing
     /// entries of the same networks, even by a shorter time.
     ListNetworks {
-        /// The list.
         list: AddressList,
         /// 1 to [`MAX_LISTED`] entries, no network twice.
         items: Vec<ListItem>,
     },
     /// Remove networks from a list: all of them, or none if one is not on it.
     DelistNetworks {
-        /// The list.
         list: AddressList,
         /// 1 to [`MAX_LISTED`] networks, none twice.
         networks: Vec<IpNet>,
     },
     /// End all blocks of an address, remove it from the denylist, and forget its strikes.
     UnblockAddress {
-        /// The address.
         source: IpAddr,
         /// Then allow it for this long.
         allow_seconds: Option<u64>,
@@ -176,7 +171,6 @@ pub enum CommandBody {
     SealUrl(UrlSealed),
     /// Enrol a configured host, or correct its name and addresses. A member keeps its role.
     EnrolHost {
-        /// The host.
         host: HostId,
         /// The name that people see.
         name: Text,
@@ -201,12 +195,10 @@ pub enum CommandBody {
     },
     /// A host answers again.
     MarkHostActive {
-        /// The host.
         host: HostId,
     },
     /// A host has not answered for fifteen seconds.
     MarkHostInactive {
-        /// The host.
         host: HostId,
         /// When the leader last heard it.
         last_heard: Timestamp,
@@ -214,7 +206,6 @@ pub enum CommandBody {
     /// Remove a host, even an active one. Its id is never reused, and its peers end their
     /// connections to it.
     RemoveHost {
-        /// The host.
         host: HostId,
     },
     /// Hand leadership to another host. This creates no event, because leadership belongs to the
@@ -234,9 +225,7 @@ pub enum CommandBody {
         /// The token's life; `None`: the maximum.
         seconds: Option<u64>,
     },
-    /// Revoke a join token.
     RevokeJoinToken {
-        /// The token.
         token: JoinTokenId,
     },
     /// Trust certificates of this authority.
@@ -278,7 +267,6 @@ pub enum CommandBody {
     AnnounceState(StateSaved),
     /// Keep counts of a chapter's attacks. Only for the leader.
     RollUpAttacks {
-        /// The chapter.
         chapter: ChapterNumber,
         /// The counts, in order of day, host and attack.
         counts: Vec<AttackCount>,

@@ -21,15 +21,12 @@ pub enum Rejection {
     /// The address may never be blocked.
     #[error("source: {source_address} is {why} and is never blocked; check the address")]
     NeverBlocked {
-        /// The address.
         source_address: IpAddr,
-        /// Why it is never blocked.
         why: NeverBlocked,
     },
     /// The network contains an address that may never be blocked.
     #[error("network: {network} contains {why}, which is never blocked; deny networks without it")]
     ContainsNeverBlocked {
-        /// The network.
         network: IpNet,
         /// The address's kind.
         why: NeverBlocked,
@@ -47,7 +44,6 @@ pub enum Rejection {
         "source: {source_address} is already blocked until {until}; choose a longer time or unblock it first"
     )]
     AlreadyBlocked {
-        /// The address.
         source_address: IpAddr,
         /// When its block ends.
         until: Timestamp,
@@ -63,21 +59,17 @@ pub enum Rejection {
     /// The address is neither blocked nor on the denylist.
     #[error("source: {source_address} is neither blocked nor on the denylist; check the address")]
     NotListed {
-        /// The address.
         source_address: IpAddr,
     },
     /// The network is not on the list.
     #[error("network: {} is not on the {}list; check the network", shown(.network), .list.name())]
     NotOnList {
-        /// The network.
         network: IpNet,
-        /// The list.
         list: AddressList,
     },
     /// The telephone system has no name.
     #[error("network: {} has no name; `palisade settings endpoints` lists all names", shown(.network))]
     NotNamed {
-        /// Its network.
         network: IpNet,
     },
     /// The address has no standing at any telephone system.
@@ -86,7 +78,6 @@ pub enum Rejection {
          the known sources"
     )]
     NotAKnownSource {
-        /// The address.
         address: IpAddr,
     },
     /// The requested end is in the past.
@@ -98,35 +89,28 @@ pub enum Rejection {
     /// A wider network is on the denylist, which releasing one address cannot change.
     #[error("source: {source_address} is denied through the network {network}; allow the address instead")]
     DeniedByNetwork {
-        /// The address.
         source_address: IpAddr,
         /// The denied network.
         network: IpNet,
     },
-    /// A list is full.
     #[error("{list}: all {limit} places are taken; remove entries that are no longer needed")]
     ListFull {
         /// Which list.
         list: &'static str,
-        /// Its limit.
         limit: usize,
     },
     /// A number is outside its range.
     #[error("{field}: {value} is not between {least} and {most}; choose a value in that range")]
     OutOfRange {
-        /// The field.
         field: &'static str,
-        /// The value.
         value: u64,
         /// The smallest allowed value.
         least: u64,
         /// The largest allowed value.
         most: u64,
     },
-    /// A network is too wide.
     #[error("network: {network} is wider than /{shortest}; use smaller networks")]
     NetworkTooWide {
-        /// The network.
         network: IpNet,
         /// The shortest allowed prefix.
         shortest: u8,
@@ -158,16 +142,13 @@ pub enum Rejection {
         /// The setting.
         field: &'static str,
     },
-    /// A list is empty.
     #[error("{field}: the list is empty; give at least one entry")]
     EmptyList {
-        /// The field.
         field: &'static str,
     },
     /// A list is too long.
     #[error("{field}: {count} entries are more than {limit}; shorten the list")]
     TooMany {
-        /// The field.
         field: &'static str,
         /// Entries given.
         count: usize,
@@ -177,19 +158,15 @@ pub enum Rejection {
     /// An entry is empty or blank.
     #[error("{field}: an entry is blank and would match everything; remove it")]
     BlankEntry {
-        /// The field.
         field: &'static str,
     },
     /// A name is missing.
     #[error("{field}: it is empty; give a name such as 'Office Gdansk'")]
     NoName {
-        /// The field.
         field: &'static str,
     },
-    /// A name is too long.
     #[error("{field}: {length} characters are more than {limit}; shorten it")]
     NameTooLong {
-        /// The field.
         field: &'static str,
         /// Characters given.
         length: usize,
@@ -211,7 +188,6 @@ pub enum Rejection {
     InBatch {
         /// Its place, from 0.
         place: u16,
-        /// Why.
         why: Box<Rejection>,
     },
     /// A member of the request that has fields of its own is refused.
@@ -225,13 +201,11 @@ pub enum Rejection {
     /// No such host.
     #[error("host: {host} does not belong to the cluster; check its id")]
     UnknownHost {
-        /// The host.
         host: HostId,
     },
     /// The host was removed.
     #[error("host: {host} was removed and its id is never reused; enrol the host under a new id")]
     HostRemoved {
-        /// The host.
         host: HostId,
     },
     /// The host has another incarnation than in the log.
@@ -239,13 +213,11 @@ pub enum Rejection {
         "host: the data directory of {host} was recreated, so data that it acknowledged is lost; remove the host and let it join again"
     )]
     IncarnationMismatch {
-        /// The host.
         host: HostId,
     },
     /// The last host cannot be removed.
     #[error("host: {host} is the last host of the cluster; let another one join first")]
     LastHost {
-        /// The host.
         host: HostId,
     },
     /// A host may report this only about itself.
@@ -259,7 +231,6 @@ pub enum Rejection {
     /// The host that took the command may not change the cluster.
     #[error("host {host} is sensor-only and may not change the cluster; use a voter-capable host")]
     SensorOnly {
-        /// The host.
         host: HostId,
     },
     /// The caller's session has ended.
@@ -273,7 +244,6 @@ pub enum Rejection {
         "name: {name} is the name of host {host}; choose another, or if this is that host reinstalled, join at its address"
     )]
     NameTaken {
-        /// The name.
         name: String,
         /// The other host.
         host: HostId,
@@ -281,7 +251,6 @@ pub enum Rejection {
     /// Another host has this address.
     #[error("addresses: {address} is an address of host {host}; use only addresses of the joining host")]
     AddressTaken {
-        /// The address.
         address: IpAddr,
         /// The other host.
         host: HostId,
@@ -303,7 +272,6 @@ pub enum Rejection {
         /// Its name.
         feed: String,
     },
-    /// The name of a feed is invalid.
     #[error(
         "feed: invalid name; use up to {MAX_FEED_NAME} lower-case letters, digits and hyphens, such as spam-2"
     )]
@@ -317,19 +285,16 @@ pub enum Rejection {
     /// No such join token.
     #[error("token: {token} is unknown; issue a new one")]
     UnknownJoinToken {
-        /// The token.
         token: JoinTokenId,
     },
     /// A token with this name exists.
     #[error("token: {token} exists already; choose another one at random")]
     JoinTokenExists {
-        /// The token.
         token: JoinTokenId,
     },
     /// The token has expired.
     #[error("token: {token} expired at {expires}; issue a new one")]
     JoinTokenExpired {
-        /// The token.
         token: JoinTokenId,
         /// When.
         expires: Timestamp,
@@ -337,7 +302,6 @@ pub enum Rejection {
     /// The token was used.
     #[error("token: host {host} joined with {token}, and a token admits one host; issue a new one")]
     JoinTokenUsed {
-        /// The token.
         token: JoinTokenId,
         /// The host that joined with it.
         host: HostId,
@@ -345,7 +309,6 @@ pub enum Rejection {
     /// The token was revoked.
     #[error("token: {token} was revoked; issue a new one")]
     JoinTokenRevoked {
-        /// The token.
         token: JoinTokenId,
     },
     /// The bytes are no certificate.
@@ -360,13 +323,11 @@ pub enum Rejection {
     /// The host has announced no key.
     #[error("host: {host} has announced no key to sign with; let it announce one first")]
     NoKey {
-        /// The host.
         host: HostId,
     },
     /// A value has the wrong length.
     #[error("{field}: {bytes} bytes instead of {expected}; send the whole value")]
     WrongLength {
-        /// The field.
         field: &'static str,
         /// Bytes given.
         bytes: usize,
@@ -376,27 +337,21 @@ pub enum Rejection {
     /// No such chapter.
     #[error("chapter: {chapter} is not cut yet, or too old; check its number")]
     UnknownChapter {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// The chapter has no seal.
     #[error("chapter: {chapter} is not sealed yet; wait until it is")]
     ChapterNotSealed {
-        /// The chapter.
         chapter: ChapterNumber,
     },
-    /// The chapter has another seal.
     #[error(
         "seal: chapter {chapter} has another seal, so this host's log differs; stop the host and compare"
     )]
     SealDiffers {
-        /// The chapter.
         chapter: ChapterNumber,
     },
-    /// The chapter is too young.
     #[error("chapter: the attack data of {chapter} is in use until {free_from}; erase it then")]
     ChapterTooYoung {
-        /// The chapter.
         chapter: ChapterNumber,
         /// When it can be erased.
         free_from: Timestamp,
@@ -404,7 +359,6 @@ pub enum Rejection {
     /// The chapter's attack data is erased already.
     #[error("chapter: attack data is erased up to chapter {upto}, {chapter} included; choose a later one")]
     AlreadyErased {
-        /// The chapter.
         chapter: ChapterNumber,
         /// The newest chapter whose attack data is erased.
         upto: ChapterNumber,

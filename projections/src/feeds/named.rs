@@ -58,7 +58,6 @@ pub struct FeedEntries {
 /// The result of reading a feed's file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Read {
-    /// Its entries.
     pub named: FeedEntries,
     /// Lines without a usable entry.
     pub left_out: usize,

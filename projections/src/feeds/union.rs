@@ -12,9 +12,7 @@ use super::named::{MAX_ADDRESSES, MAX_NETWORKS};
 /// A range of addresses as numbers, first and last included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Span {
-    /// The first.
     pub first: u128,
-    /// The last.
     pub last: u128,
 }
 

@@ -73,7 +73,6 @@ pub type Found<'a> = Result<Entry<'a>, Skip>;
 pub struct Summary {
     /// Its form, such as `CSV with semicolons`.
     pub form: String,
-    /// Its lines.
     pub lines: usize,
     /// Assumptions that a person should check.
     pub remarks: Vec<String>,
@@ -86,7 +85,6 @@ pub struct Summary {
 /// Why a whole file cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Unreadable {
-    /// It is not text.
     #[error("the file is {0}")]
     NotText(&'static str),
     /// It is HTML or XML.
@@ -101,7 +99,6 @@ pub enum Unreadable {
     /// The JSON that begins in this line is damaged.
     #[error("the JSON that begins in line {0} is damaged or cut off; export it again")]
     Json(usize),
-    /// It is a log.
     #[error("the file is fail2ban's log, which also has ended bans; use `fail2ban-client banned`")]
     Log,
     /// The column with the addresses is unclear.

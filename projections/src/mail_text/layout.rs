@@ -16,7 +16,6 @@ const TOP_BORDER_CSS: &str = "border-top:1px solid #dfe3e8";
 /// A mail without its addresses. All its texts are plain, and on one line each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RenderedMail {
-    /// The subject.
     pub subject: String,
     title: String,
     time: String,

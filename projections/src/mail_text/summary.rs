@@ -21,7 +21,6 @@ const MAX_ROWS: usize = 500_000;
 /// The key of a table row: attacker's address, attack method and victim's address.
 pub(super) type Row = (IpAddr, AttackKind, IpAddr);
 
-/// The attacks of one day.
 #[derive(Debug, Clone, Default)]
 pub struct DayOfAttacks {
     pub(super) attacks: u64,

@@ -18,7 +18,6 @@ const IPV6_SOURCE_BITS: u8 = 64;
 /// The phones that a host knows to be registered at a server.
 #[derive(Debug, Clone, Default)]
 pub struct SeenPhones {
-    /// Their addresses.
     pub addresses: BTreeSet<IpAddr>,
     /// Whether the server has no others.
     pub is_complete: bool,

@@ -21,7 +21,6 @@ pub(crate) const FAULT_SETTLES: Duration = Duration::from_secs(8);
 /// A host that leads the cluster, at one moment. The durations are times of its monotonic clock.
 #[derive(Debug, Clone, Copy)]
 pub struct Leader {
-    /// The host.
     pub host: HostId,
     /// When it began to lead.
     pub since: Duration,

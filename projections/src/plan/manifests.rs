@@ -13,7 +13,6 @@ use crate::decide::{Compute, FoundRecoveryPoint, Task, SYSTEM, Server};
 pub struct Manifests<'a> {
     /// The cluster's servers and networks.
     pub compute: &'a Compute,
-    /// The cluster's id.
     pub cluster: ClusterId,
 }
 

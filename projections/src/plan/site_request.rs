@@ -41,7 +41,6 @@ pub enum SiteRequest {
     },
     /// Asks for a snapshot of a server that the site runs, whose transfer follows the answer.
     Return {
-        /// The server.
         #[serde(rename = "vps")]
         server: ServerId,
         /// The id that the snapshot gets.

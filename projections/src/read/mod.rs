@@ -84,9 +84,7 @@ pub struct ReadModels {
     pub attacks: AttackLog,
     /// The sensors' notes.
     pub notes: NoteLog,
-    /// The hosts.
     pub hosts: HostsView,
-    /// The settings.
     pub settings: SettingsView,
     /// Counts that remain of erased attacks.
     pub history: AttackHistory,

@@ -10,7 +10,6 @@ use crate::auth::{Challenge, Credentials, unescaped};
 pub struct Answer<'a> {
     /// The account.
     pub username: &'a str,
-    /// Its password.
     pub password: &'a str,
     /// The request's method.
     pub method: &'a str,

@@ -21,7 +21,6 @@ impl<'a> HeaderValues<'a> {
         std::iter::from_fn(move || first.take().or_else(|| others.next()))
     }
 
-    /// The first one.
     #[inline]
     pub const fn first(&self) -> Option<&'a [u8]> {
         self.first

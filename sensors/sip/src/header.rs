@@ -82,7 +82,6 @@ impl HeaderName {
     }
 }
 
-/// One header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Header<'a> {
     /// As it stands, without blanks.

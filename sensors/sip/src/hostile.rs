@@ -14,7 +14,6 @@ pub struct Input {
     after: &'static str,
 }
 
-/// The inputs.
 pub const INPUTS: [Input; 24] = [
     input("headers", "", "X: y\r\n", ""),
     input("headers-without-colon", "", "x\r\n", ""),

@@ -32,7 +32,6 @@ const MANDATORY: u16 = HeaderName::Via.bit()
 pub struct Message<'a> {
     /// The first line.
     pub start: StartLine<'a>,
-    /// Its defects.
     pub defects: Defects,
     /// Every User-Agent header.
     pub user_agents: HeaderValues<'a>,

@@ -6,7 +6,6 @@ use crate::scan;
 /// The first line of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StartLine<'a> {
-    /// A request.
     Request {
         /// Unchanged. Methods are case-sensitive (RFC 3261, 7.1).
         method: &'a [u8],
@@ -15,7 +14,6 @@ pub enum StartLine<'a> {
         /// Usually `SIP/2.0`.
         version: &'a [u8],
     },
-    /// A response.
     Response {
         /// Usually `SIP/2.0`.
         version: &'a [u8],

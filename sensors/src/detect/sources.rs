@@ -48,14 +48,12 @@ enum Step {
     /// Challenged, and a request about the sender's own user, such as a keepalive or a quality
     /// report. Phones send those from their own ports, and many leave the challenge unanswered.
     ChallengedOwn,
-    /// Challenged.
     Challenged,
     /// Challenged, and the source is proven to have received the challenge.
     ChallengedProven,
     /// Answered without a challenge, as for OPTIONS. Phones send such requests for themselves, each
     /// from its own port.
     Answered,
-    /// Refused.
     Refused,
     /// Refused, and the source is proven to have received the refusal.
     RefusedProven,

@@ -240,7 +240,6 @@ impl Visibility {
     }
 }
 
-/// The state of a victim.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct VictimState {
     pub(crate) has_responded: bool,

@@ -34,7 +34,6 @@ pub(super) enum FirstCheck {
     NotBlocked,
     /// The block has expired.
     Expired,
-    /// Blocked.
     Blocked,
     /// Blocked, and still sending after half of the block: report it again.
     StillSending(Box<Verdict>),
@@ -46,7 +45,6 @@ enum Switch {
     Off,
 }
 
-/// The blocked sources.
 pub(super) struct BlockedSources {
     table: Table<IpAddr, Blocked>,
     /// The latest verdicts of this sensor.

@@ -96,7 +96,6 @@ pub enum Checker {
 pub struct Violation {
     /// The check that found it.
     pub checker: Checker,
-    /// The details.
     pub detail: String,
 }
 

@@ -103,7 +103,6 @@ fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Tra
     }
 }
 
-/// The message of a panic.
 pub(super) fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(ToString::to_string);
     let text = text.or_else(|| panic.downcast_ref::<String>().cloned());

@@ -33,7 +33,6 @@ const MAX_CHAIN_BYTES: usize = 32 << 10;
 const MAX_COMMON_NAME: usize = 64;
 const PEM_LINE_BYTES: usize = 48;
 
-/// An authority.
 pub struct Authority {
     link: Link,
     directory: String,
@@ -42,7 +41,6 @@ pub struct Authority {
 /// The ways in which a name can be proven.
 #[derive(Debug)]
 pub struct Challenge {
-    /// The name.
     pub name: String,
     /// What port 80 must answer: the token, a dot, and the account's thumbprint.
     pub http: Option<String>,

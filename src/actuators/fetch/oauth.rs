@@ -38,7 +38,6 @@ const MAX_ANSWER: usize = 64 << 10;
 /// The longest time for which a token is used again, whatever the endpoint says.
 const MAX_LIFE: Duration = Duration::from_secs(3_600);
 
-/// An access token.
 #[derive(Clone)]
 pub struct AccessToken {
     /// The token itself.

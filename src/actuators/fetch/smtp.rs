@@ -36,7 +36,6 @@ const MAX_CHALLENGES: usize = 3;
 
 /// A mail and its way.
 pub struct OutgoingMail<'a> {
-    /// The server.
     pub server: &'a MailServer,
     /// Its password in the clear, or the access token if it has OAuth.
     pub password: Option<String>,

@@ -65,14 +65,12 @@ pub struct Desired {
 pub enum Change {
     /// Drop an address on the ports that blocks close, from now on, for so long.
     Block {
-        /// The address.
         address: IpAddr,
         /// How long.
         lasts: Duration,
     },
     /// Drop what an address sends to SIP ports, from now on, for so long.
     SoftBlock {
-        /// The address.
         address: IpAddr,
         /// How long.
         lasts: Duration,
@@ -80,16 +78,13 @@ pub enum Change {
     /// Do the same until the cluster has decided; at most
     /// [`PROVISIONAL_LONGEST`](super::PROVISIONAL_LONGEST).
     Provisional {
-        /// The address.
         address: IpAddr,
         /// How long.
         lasts: Duration,
     },
     /// Drop what one port of an address sends to SIP ports, from now on, for so long.
     BlockPort {
-        /// The address.
         address: IpAddr,
-        /// The port.
         port: u16,
         /// How long.
         lasts: Duration,
@@ -118,7 +113,6 @@ pub enum Change {
     Spare {
         /// The phone's address and port.
         phone: SocketAddr,
-        /// The system.
         system: IpAddr,
         /// How long the block lasts; the exception lasts a little longer.
         lasts: Duration,
@@ -127,12 +121,10 @@ pub enum Change {
     EndSparing {
         /// The phone's address and port.
         phone: SocketAddr,
-        /// The system.
         system: IpAddr,
     },
     /// Do not drop an address for its country or for a feed, from now on, for so long.
     ExemptRegistered {
-        /// The address.
         address: IpAddr,
         /// How long.
         lasts: Duration,
@@ -140,18 +132,14 @@ pub enum Change {
     /// Drop what one port of an address sends over UDP, whatever allows it: a test of this host. It
     /// is no block, and ends by itself after at most [`PROBE_LONGEST`](super::PROBE_LONGEST).
     Probe {
-        /// The address.
         address: IpAddr,
-        /// The port.
         port: u16,
         /// How long.
         lasts: Duration,
     },
     /// Take back a [`Change::Probe`].
     EndProbe {
-        /// The address.
         address: IpAddr,
-        /// The port.
         port: u16,
     },
     /// Ration what unknown sources send to a flooded protected address: SIP over UDP from sources
@@ -165,12 +153,10 @@ pub enum Change {
     },
     /// Take an address out of every set of single addresses that are dropped. Its ports stay.
     Unblock {
-        /// The address.
         address: IpAddr,
     },
     /// Take back every [`Change::BlockPort`] of an address.
     UnblockPorts {
-        /// The address.
         address: IpAddr,
     },
     /// Drop what an IPv6 network sends to the ports that blocks close, until
@@ -327,7 +313,6 @@ fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, of: Family) -> Ranges {
 /// What a list says about a network; on a tie the later one decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Verdict {
-    /// Drop.
     Drop,
     /// Let through.
     Pass,

@@ -17,7 +17,6 @@ const NAMED: usize = 12;
 /// A device of the configuration that is hooked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Covered {
-    /// The device.
     pub device: DeviceName,
     /// Of a bridge: its ports that are hooked, too.
     pub ports: Vec<DeviceName>,

@@ -29,7 +29,6 @@ pub enum LayoutError {
     /// Not a table name that is safe to write down.
     #[error("table name {0:?}: a letter, then letters, digits and '_', at most {MAX_TABLE_NAME} bytes")]
     Table(String),
-    /// Too many devices.
     #[error("{0} devices, at most {MAX_DEVICES}")]
     TooManyDevices(usize),
     /// No port, or too many ranges.

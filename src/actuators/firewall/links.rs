@@ -59,7 +59,6 @@ impl Link {
 /// A network device with its addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Device {
-    /// Its name.
     pub name: String,
     /// Its addresses, without those that are valid on its link only.
     pub addresses: Vec<IpAddr>,

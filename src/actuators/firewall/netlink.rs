@@ -166,7 +166,6 @@ impl Netlink {
         self.verdict(first, steps.len())
     }
 
-    /// Deletes a table.
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) -> Result<(), NetlinkError> {
         let first = self.begin_batch();
         let sequence = self.next_sequence();

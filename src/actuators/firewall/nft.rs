@@ -29,7 +29,6 @@ pub enum NftError {
     /// It does not start, or cannot be spoken to.
     #[error("run {program}")]
     Run {
-        /// The program.
         program: &'static str,
         /// Why not.
         #[source]
@@ -41,7 +40,6 @@ pub enum NftError {
     /// It did not like the script, or the kernel did not.
     #[error("run {program}: {status}: {error_output}")]
     Refused {
-        /// The program.
         program: &'static str,
         /// How it ended.
         status: ExitStatus,

@@ -74,7 +74,6 @@ pub(super) struct HeldSet {
     pub(super) name: String,
     /// `NFT_SET_…` flags.
     pub(super) flags: u32,
-    /// Bytes of a key.
     pub(super) key_bytes: u32,
     /// How many elements it may hold; 0: as many as memory takes.
     pub(super) size: u32,

@@ -71,7 +71,6 @@ const DYNAMIC: u32 = 0x20;
 /// get in, if slowly.
 const UNKNOWN_SOURCE_RATE: Rate = Rate { per_second: 20, burst: 100 };
 
-/// A rate.
 struct Rate {
     /// Packets.
     per_second: u32,

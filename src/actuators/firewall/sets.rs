@@ -135,7 +135,6 @@ impl Family {
         }
     }
 
-    /// Bytes of an address.
     pub(super) const fn address_bytes(self) -> u32 {
         match self {
             Self::V4 => 4,

@@ -31,7 +31,6 @@ const MAX_ROUNDS: u32 = 6;
 /// What one element of a set shall be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Edit {
-    /// The set.
     pub(super) set: SetId,
     /// The range; in sets of single addresses one address.
     pub(super) range: Range,
@@ -80,7 +79,6 @@ pub enum TransactionError {
     /// A step was refused for a reason that no other form gets around.
     #[error("change set {set}")]
     Refused {
-        /// The set.
         set: &'static str,
         /// Why.
         #[source]

@@ -153,7 +153,6 @@ const COUNTER_OBJECT: u32 = 1;
 /// A table in the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TableRef<'a> {
-    /// Its family.
     pub(super) family: TableFamily,
     /// Its name.
     pub(super) table: &'a str,
@@ -197,7 +196,6 @@ pub(super) enum Answer {
 /// One change of a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ElementStep {
-    /// The set.
     pub(super) set: SetId,
     /// The range; in sets of single addresses its first one.
     pub(super) range: Range,
@@ -354,7 +352,6 @@ impl Encoder {
         self.writer.end_message(begun);
     }
 
-    /// One element of a set.
     fn set_element(
         &mut self,
         set: SetId,

@@ -39,7 +39,6 @@ impl Capture {
         Self::new(bytes).with_context(|| format!("read {}", path.display()))
     }
 
-    /// Generates one.
     pub(super) fn generate(settings: Settings) -> anyhow::Result<Self> {
         let mut generator = Generator::new(settings);
         let mut bytes = FILE_HEADER.to_vec();

@@ -11,7 +11,6 @@ use crate::problem::{invalid, quoted};
 /// Something in a pool that must not be deleted with it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// The volume of this virtual server.
     Volume(ServerId),
     /// A snapshot of this virtual server, or an added image.
     Snapshot(ServerId, RecoveryPointId),

@@ -23,7 +23,6 @@ pub(super) struct Entries {
     /// The entry before it.
     closed: LogIndex,
     values: Values,
-    /// The hosts by their keys.
     keys: BTreeMap<String, HostId>,
 }
 

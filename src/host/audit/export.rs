@@ -23,7 +23,6 @@ use super::summary::LogSummary;
 pub struct Exported {
     /// Seals.
     pub chapters: u64,
-    /// Events.
     pub events: u64,
     /// The last entry under a seal.
     pub sealed: LogIndex,

@@ -31,7 +31,6 @@ pub struct Verified {
     pub cluster: String,
     /// The clusters before it, each of which continued as the next one after a forced recovery.
     pub earlier: Vec<String>,
-    /// The class.
     pub class: String,
     /// Seals in an unbroken chain from the first.
     pub chapters: u64,
@@ -95,7 +94,6 @@ pub enum AuditError {
     /// A line of the export cannot be read.
     #[error("read line {line}")]
     Read {
-        /// The line.
         line: u64,
         /// Why.
         #[source]
@@ -104,7 +102,6 @@ pub enum AuditError {
     /// A line is wrong.
     #[error("line {line}: {what}")]
     Wrong {
-        /// The line.
         line: u64,
         /// What is wrong.
         what: String,

@@ -72,7 +72,6 @@ pub struct Forced {
     pub previous: ClusterId,
     /// The new cluster.
     pub cluster: ClusterId,
-    /// Its one host.
     pub host: HostId,
     /// The last entry of the old cluster that is kept.
     pub kept: LogIndex,

@@ -20,7 +20,6 @@ use super::metrics::MonitoringCounters;
 use super::recent_registrations::RecentRegistrations;
 use crate::exemptions::ExemptNetworks;
 
-/// The shared state.
 pub(crate) struct SharedState {
     /// The last entry in the read models.
     pub(crate) applied: watch::Sender<LogIndex>,

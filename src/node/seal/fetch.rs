@@ -42,7 +42,6 @@ pub enum FetchError {
     /// The other host did not give it.
     #[error("ask for chapter {chapter}")]
     Ask {
-        /// The chapter.
         chapter: ChapterNumber,
         /// Why.
         #[source]
@@ -51,7 +50,6 @@ pub enum FetchError {
     /// What it gave is no seal.
     #[error("read the seal of chapter {chapter}")]
     Seal {
-        /// The chapter.
         chapter: ChapterNumber,
         /// Why.
         #[source]
@@ -60,15 +58,12 @@ pub enum FetchError {
     /// It has sealed something else.
     #[error("the other host has another seal of chapter {chapter}")]
     OtherSeal {
-        /// The chapter.
         chapter: ChapterNumber,
     },
     /// The file holds more than its seal says.
     #[error("{file} of chapter {chapter} is too large")]
     TooLarge {
-        /// The chapter.
         chapter: ChapterNumber,
-        /// The file.
         file: &'static str,
     },
     /// This host's disk refused.

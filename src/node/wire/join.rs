@@ -26,7 +26,6 @@ pub struct JoinDetails {
 /// What a host has to know that was let in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinAnswer {
-    /// The cluster.
     pub cluster: ClusterId,
     /// The host's own id, for ever.
     pub host: HostId,

@@ -144,7 +144,6 @@ impl<'a> Attributes<'a> {
         Some(u64::from_be_bytes(*self.value(kind)?.first_chunk()?))
     }
 
-    /// An IP address.
     pub fn address(self, kind: u16) -> Option<IpAddr> {
         let value = self.value(kind)?;
         let v4 = <[u8; 4]>::try_from(value).map(IpAddr::from);

@@ -35,7 +35,6 @@ pub enum Wordlist {
     List(Vec<String>),
     /// Numbers from `first`, with at least so many digits, until the attack ends.
     Numbers {
-        /// The first.
         first: u32,
         /// Shorter ones get zeros in front.
         digits: usize,
@@ -60,7 +59,6 @@ pub struct GuessOptions {
     pub attack: AttackOptions,
     /// The registrar.
     pub target: SocketAddr,
-    /// The account.
     pub account: String,
     /// The passwords.
     pub wordlist: Wordlist,

@@ -36,7 +36,6 @@ impl SavedChallenge {
     }
 }
 
-/// One guess.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess<'a> {
     pub(super) kept: &'a SavedChallenge,

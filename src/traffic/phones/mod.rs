@@ -33,9 +33,7 @@ const USER_AGENT: &str = "Yealink SIP-T46U 108.86.0.45";
 /// One phone's settings.
 #[derive(Debug, Clone)]
 pub struct PhoneOptions {
-    /// The account.
     pub account: String,
-    /// Its password.
     pub password: String,
     /// The name after the `@`.
     pub domain: String,
@@ -66,7 +64,6 @@ pub struct PhoneStats {
     pub keep_alives: u64,
 }
 
-/// A phone.
 #[derive(Debug)]
 pub struct Phone {
     options: PhoneOptions,

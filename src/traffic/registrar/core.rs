@@ -88,7 +88,6 @@ pub struct Arrival {
     pub source: SocketAddr,
     /// The address that received it.
     pub local: SocketAddr,
-    /// When.
     pub at: Timestamp,
 }
 

@@ -107,9 +107,7 @@ pub enum Incident {
     Registered {
         /// Who sent it.
         source: IpAddr,
-        /// The account.
         account: String,
-        /// When.
         at: Timestamp,
     },
 }

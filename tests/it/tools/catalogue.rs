@@ -30,9 +30,7 @@ pub(super) enum Tool {
     Sipp,
     /// The client tftp-hpa, which executes the commands in the file that the second word names.
     TftpClient,
-    /// dig.
     Dig,
-    /// dnsperf.
     Dnsperf,
 }
 

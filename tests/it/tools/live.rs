@@ -36,7 +36,6 @@ const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/sipp");
 const RENAMED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/renamed.py");
 /// Debian's path of nmap's scripts.
 const NMAP_DATA: &str = "/usr/share/nmap";
-/// The last packet of the recording.
 const LAST: &[u8] = b"last packet of the recording";
 
 #[test]

@@ -38,7 +38,6 @@ pub struct Accounts {
     do_old_events_expire: bool,
 }
 
-/// A user.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct User {
     /// Never changes.
@@ -135,7 +134,6 @@ impl Accounts {
         self.by_email.values().filter_map(|id| self.users.get(id))
     }
 
-    /// One user.
     pub fn user(&self, id: UserId) -> Option<&User> {
         self.users.get(&id)
     }
@@ -162,7 +160,6 @@ impl Accounts {
         BUILT_IN.iter().chain(self.roles.values())
     }
 
-    /// One role.
     pub fn role(&self, name: &str) -> Option<&Role> {
         self.roles.get(name).or_else(|| BUILT_IN.iter().find(|role| role.name == name))
     }

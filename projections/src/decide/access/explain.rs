@@ -11,7 +11,6 @@ use super::roles::{OF_OWN_SYSTEMS, SYSTEM, is_of_system, only_reads, privileges_
 /// What is asked.
 #[derive(Debug, Clone, Copy)]
 pub struct AccessQuestion<'a> {
-    /// The user.
     pub user: &'a User,
     /// One of the user's tokens; `None`: a session.
     pub token: Option<&'a ApiToken>,

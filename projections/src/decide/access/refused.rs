@@ -31,9 +31,7 @@ pub enum Refused {
     /// A value is not allowed.
     #[error("{field}: {} {advice}", quoted(.value))]
     Invalid {
-        /// The field.
         field: &'static str,
-        /// The value.
         value: String,
         /// What is wrong with it, and a right form.
         advice: String,
@@ -92,7 +90,6 @@ pub enum Refused {
 pub struct Unprobed {
     /// The server's host.
     pub host: HostId,
-    /// The address.
     pub address: IpAddr,
     /// The name of its network.
     pub network: String,

@@ -59,7 +59,6 @@ pub struct LogStats {
     pub bytes: u64,
 }
 
-/// One chapter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chapter {
     /// Its last entry.

@@ -100,7 +100,6 @@ pub(crate) struct EventContext {
 /// A host that belongs to the cluster, as consensus and transport need it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Member {
-    /// The host.
     pub host: HostId,
     /// The address for its peers; `None`: as in the start-up configuration.
     pub peer: Option<SocketAddr>,

@@ -44,7 +44,6 @@ pub struct JoinToken {
     pub expires: Timestamp,
     /// When it expires by the log's time; later than `expires` if the log was ahead.
     void_at: Timestamp,
-    /// Its state.
     pub state: JoinTokenState,
 }
 
@@ -64,7 +63,6 @@ pub enum JoinTokenState {
     Open,
     /// A host joined with it.
     Used {
-        /// The host.
         host: HostId,
     },
     /// An administrator revoked it.

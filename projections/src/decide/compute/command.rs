@@ -52,7 +52,6 @@ pub enum Retired {}
 pub struct NicRequest {
     /// The name of the network.
     pub network: Option<String>,
-    /// The IP address.
     pub address: Option<IpAddr>,
     /// The card's MAC address.
     pub mac: Option<Mac>,
@@ -248,7 +247,6 @@ pub enum Report {
     Capabilities { capabilities: Option<HostCapabilities>, lease_seconds: u32 },
     /// The condition of a virtual server.
     Condition {
-        /// The server.
         server: ServerId,
         /// The [`Server::generation`](super::Vps::generation) on which the host acted.
         generation: u64,
@@ -257,9 +255,7 @@ pub enum Report {
     },
     /// The result of a step.
     Step {
-        /// The job.
         task: TaskId,
-        /// The step.
         step: Step,
         /// The number of earlier failed attempts at this step.
         failures: u8,
@@ -348,7 +344,6 @@ pub enum Report {
     Encryption(log_format::event::HostEncryption),
     /// The reporting host has made a test call by itself.
     TestCall {
-        /// The server.
         server: ServerId,
         /// Why it was made.
         occasion: log_format::event::TestCallOccasion,
@@ -366,7 +361,6 @@ pub enum Report {
 /// A setting whose value does not show whether it was chosen, since that may be the old default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Choice {
-    /// The scope of blocks.
     BlockScope,
     /// Whether this server is restarted when it is silent.
     Restart(ServerId),
@@ -378,7 +372,6 @@ pub enum Choice {
 pub enum ComputeCommand {
     /// A host's report.
     Report(Report),
-    /// Make a pool.
     MakePool {
         /// The host on which the pool is created.
         host: HostId,
@@ -389,11 +382,9 @@ pub enum ComputeCommand {
         /// Where on the host the pool is created.
         site: PoolSite,
     },
-    /// Add a network.
     AddNetwork { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy },
     /// Change the network with this name, and its policy.
     ChangeNetwork { name: String, change: NetworkChange, policy: PolicyChange },
-    /// Remove a network.
     RemoveNetwork(String),
     /// Make a virtual server with these options, and perhaps with SSH keys, variables or SIP accounts.
     Create { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
@@ -412,7 +403,6 @@ pub enum ComputeCommand {
     },
     /// Change a virtual server, and set these options.
     Change { server: ServerId, change: ServerChange, options: Vec<ServerOption> },
-    /// Start a virtual server.
     Start(ServerId),
     /// Stop a virtual server, with this grace period in seconds or else its configured one.
     Stop { server: ServerId, grace_seconds: Option<u32> },
@@ -422,7 +412,6 @@ pub enum ComputeCommand {
     Move { server: ServerId, to: Option<HostId> },
     /// Continue a virtual server on another host, from a recovery point there.
     Takeover {
-        /// The virtual server.
         server: ServerId,
         /// The host that holds the recovery point and takes the server over.
         to: HostId,
@@ -447,7 +436,6 @@ pub enum ComputeCommand {
     RemoveSchedule(String),
     /// Run a schedule now.
     Run(String),
-    /// Add a dataset.
     AddDataset(Dataset),
     /// Change which backups a dataset in a pool keeps, and whether it tests them.
     ChangeDataset(Dataset),
@@ -469,7 +457,6 @@ pub enum ComputeCommand {
     RemoveSnapshot { server: ServerId, label: String },
     /// Give the server of this snapshot, recovery point or backup the data that it had then.
     Rollback(RecoveryPointId),
-    /// Add an image.
     AddImage(NewImage),
     /// Choose the partitions that may use the image with this name.
     OfferImage { name: String, offer: ImageOffer },

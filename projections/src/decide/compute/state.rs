@@ -70,11 +70,9 @@ pub struct EngineHost {
     pub lease_seconds: u32,
 }
 
-/// A virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Vps")]
 pub struct Server {
-    /// The server's id.
     pub id: ServerId,
     /// The server's settings.
     pub profile: ServerSpec,

@@ -31,7 +31,6 @@ const DISMISSAL_LASTS: Duration = Duration::from_secs(3_600);
 /// An alert that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenAlert {
-    /// The alert.
     pub alert: Alert,
     /// Whether no message has gone out: it has been silenced from its beginning, or its customer's
     /// ration was used up.

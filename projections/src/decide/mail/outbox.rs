@@ -104,7 +104,6 @@ pub struct Message {
 /// A host's right to send a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
-    /// The host.
     pub host: HostId,
     /// When the host claimed the message.
     pub at: Timestamp,

@@ -29,7 +29,6 @@ const ANY_TIME: Timestamp = Timestamp::ZERO;
 /// A named telephone system.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoint {
-    /// Its name.
     pub name: Text,
     /// Its customer; may be empty.
     #[serde(rename = "customer")]

@@ -67,7 +67,6 @@ pub struct Feed {
 /// A feed's entries, in a file that all hosts share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedFile {
-    /// The file.
     pub file: SharedFile,
     /// Addresses and networks in it.
     pub entries: u32,

@@ -91,7 +91,6 @@ impl KnownSourceState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "StandingRemoval")]
 pub struct KnownSourceRemoval {
-    /// The address.
     pub source: IpAddr,
     /// When it was removed.
     pub at: Timestamp,

@@ -41,7 +41,6 @@ pub struct Sparing {
     pub phones: Vec<SocketAddr>,
 }
 
-/// Blocks at systems.
 pub type SystemBlocks = BTreeMap<AtSystem, Sparing>;
 
 /// The blocks that have this address as their source. One around phones holds only while the log

@@ -39,7 +39,6 @@ pub struct SystemTest {
 /// One host. Removed ones stay, so that old attacks keep the name of the host that saw them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostRow {
-    /// The host.
     pub host: HostId,
     /// The name that people see.
     pub name: Text,
@@ -51,7 +50,6 @@ pub struct HostRow {
     pub role: HostRole,
     /// The join token that it used.
     pub token: Option<JoinTokenId>,
-    /// Its state.
     pub state: HostState,
     /// Since when it has this state.
     pub since: Timestamp,

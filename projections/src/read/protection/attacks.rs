@@ -57,7 +57,6 @@ const TAIL_ROWS: usize = 256;
 /// Number of segments of equal length that are joined.
 const JOINED: usize = 16;
 
-/// One attack.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttackRow {
     /// Its position in the log, which identifies it.
@@ -80,7 +79,6 @@ pub struct AttackRow {
     pub attack: AttackKind,
     /// The rule that was triggered.
     pub rule: Rule,
-    /// The evidence.
     pub evidence: Evidence,
     /// The sanction that the sensor suggested; the denylist has the actual one.
     pub sanction: Sanction,

@@ -91,7 +91,6 @@ impl Outcome {
 pub enum Cause {
     /// It attacked this system of the partition.
     Attack {
-        /// The rule.
         rule: Rule,
         /// How often within the rule's window.
         count: u32,

@@ -39,7 +39,6 @@ pub struct DenylistRow<'a> {
     /// The number of this dynamic block within the threshold's time, from 1; 0 if it does not
     /// count. For a denial by the threshold, the number of earlier blocks.
     pub block_count: u32,
-    /// Why.
     pub reason: &'a Reason,
     /// The author.
     pub by: &'a Actor,
@@ -62,11 +61,9 @@ pub enum Reason {
 /// The attack that led to a block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttackReason {
-    /// The rule.
     pub rule: Rule,
     /// SIP method or protocol.
     pub attack: AttackKind,
-    /// The evidence.
     pub evidence: Evidence,
     /// How often within the rule's window, over all hosts.
     pub count: u32,
@@ -93,7 +90,6 @@ pub struct AllowedRow {
     pub log_index: LogIndex,
 }
 
-/// A query of the denylist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DenylistQuery<'a> {
     /// Part of the address or of the User-Agent.
@@ -109,7 +105,6 @@ pub struct DenylistQuery<'a> {
     pub sort: DenylistSort,
     /// The direction.
     pub order: SortOrder,
-    /// The page.
     pub page: Page,
 }
 
@@ -120,7 +115,6 @@ pub enum DenylistSort {
     Since,
     /// The end; denials last.
     Until,
-    /// The address.
     Address,
     /// The number of earlier blocks.
     BlockCount,

@@ -22,7 +22,6 @@ pub struct EndpointQuery<'a> {
     pub order: SortOrder,
     /// Only changes up to this entry, so that rows keep their places while the reader turns pages.
     pub as_of: LogIndex,
-    /// The page.
     pub page: Page,
 }
 
@@ -33,7 +32,6 @@ pub enum EndpointSort {
     Name,
     /// The customer, in any case.
     Customer,
-    /// The network.
     Network,
     /// When it was first named.
     Since,

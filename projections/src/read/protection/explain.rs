@@ -25,7 +25,6 @@ pub const MAX_SHOWN: usize = 16;
 pub struct LocalFacts {
     /// The network around the address that enough feeds list.
     pub feeds: Option<IpNet>,
-    /// Its country.
     pub country: Option<Country>,
     /// Whether it is a phone or a carrier of this host, which feeds and countries spare.
     pub is_known_source: bool,
@@ -73,7 +72,6 @@ pub struct Explanation<'a> {
     pub attacks_total: usize,
     /// The hosts that saw them.
     pub hosts: BTreeSet<HostId>,
-    /// Their victims.
     pub victims: BTreeSet<IpAddr>,
     /// The newest notes about it, at most [`MAX_SHOWN`].
     pub notes: Vec<&'a NoteRow>,

@@ -38,7 +38,6 @@ pub struct KnownSourceQuery<'a> {
     pub text: Option<&'a TextFilter>,
     /// Only rows with this reason.
     pub kind: Option<KnownSourceKind>,
-    /// The page.
     pub page: Page,
 }
 
@@ -75,7 +74,6 @@ impl ReadModels {
 }
 
 impl KnownSourceRow<'_> {
-    /// The source.
     pub const fn source(&self) -> IpAddr {
         match self {
             Self::Pair(pair) => pair.source,

@@ -79,7 +79,6 @@ impl Extent {
     }
 }
 
-/// A query of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ListQuery<'a> {
     /// Part of the network or of the note.
@@ -90,7 +89,6 @@ pub struct ListQuery<'a> {
     pub order: SortOrder,
     /// Only changes up to this entry, so that rows keep their places while the reader turns pages.
     pub as_of: LogIndex,
-    /// The page.
     pub page: Page,
 }
 
@@ -101,7 +99,6 @@ pub enum ListSort {
     Since,
     /// The end; entries without one are last.
     Expires,
-    /// The network.
     Network,
 }
 

@@ -15,7 +15,6 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// months. The oldest are dropped first, and counted.
 pub const MAX_NOTES: usize = 32_768;
 
-/// One note.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoteRow {
     /// Its position in the log, which identifies it.
@@ -26,7 +25,6 @@ pub struct NoteRow {
     pub observed_at: Timestamp,
     /// The host that saw it.
     pub host: HostId,
-    /// The note.
     pub noted: NoteObserved,
 }
 

@@ -34,7 +34,6 @@ pub struct BlockKey {
 pub(super) struct RowOrder {
     /// Blocks and denials that last beyond the latest entry.
     rows: Newest<BlockKey>,
-    /// Their ends.
     ends: BTreeSet<(Timestamp, BlockKey)>,
     denied: Newest<IpNet>,
     allowed: Newest<IpNet>,

@@ -12,7 +12,6 @@ use super::attacks::{AttackFilter, AttackLog, Dimension, Shared};
 use super::denylist::{DenylistCounts, DenylistRow, DenylistView};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Minutes of the pulse.
 pub const PULSE_MINUTES: usize = 60;
 /// Number of latest blocks that are kept: more than a page shows, since some may have ended.
 pub const MAX_LATEST_BLOCKS: usize = 64;
@@ -54,7 +53,6 @@ pub struct Summary<'a> {
 /// Attacks of one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KindCount {
-    /// The kind.
     pub attack: AttackKind,
     /// Within the last 60 minutes.
     pub last_hour: u64,

@@ -22,7 +22,6 @@ const INDENT: &str = "    ";
 pub struct Stored {
     /// Why the sequence is kept.
     pub comment: String,
-    /// The steps.
     pub steps: Vec<Step>,
     /// As [`Verdict::actions`].
     pub actions: Vec<Vec<String>>,

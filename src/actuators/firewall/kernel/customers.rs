@@ -18,7 +18,6 @@ use super::super::wire::{Verb, attribute};
 use super::super::{FirewallError, NetlinkError, inspect, nft, parse};
 use super::{Kernel, Passing};
 
-/// The wanted rules of partitions.
 #[derive(Debug, Default)]
 pub(super) struct WantedCustomerRules {
     rules: Vec<CustomerRules>,

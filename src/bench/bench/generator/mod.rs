@@ -52,7 +52,6 @@ pub(crate) struct Settings {
     /// Bad registrations within the window that make an attacker: what the truth calls the
     /// crossing.
     pub(crate) threshold: usize,
-    /// The window.
     pub(crate) window_seconds: u64,
     /// Seed for everything else.
     pub(crate) seed: u64,

@@ -41,7 +41,6 @@ impl Kind {
     }
 }
 
-/// One source.
 #[derive(Debug, Clone)]
 pub(crate) struct Source {
     pub(crate) kind: Kind,

@@ -35,7 +35,6 @@ pub(super) const DISCARD_PORT: u16 = 9;
 
 /// The network between the hosts.
 pub(super) struct Underlay {
-    /// This host.
     pub(super) host: HostId,
     /// This host's address in the cluster; `None` behind a provider's NAT.
     pub(super) local: Option<IpAddr>,

@@ -75,7 +75,6 @@ pub(super) fn dropped_label(guid: u64) -> String {
     format!("gone-{guid:x}")
 }
 
-/// A snapshot of ZFS.
 #[derive(Debug)]
 pub(super) struct ZfsSnapshot {
     pub(super) name: String,

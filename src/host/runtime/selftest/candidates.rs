@@ -32,7 +32,6 @@ pub(super) struct Known<'a> {
 /// A system to be tested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Candidate {
-    /// The system.
     pub(super) system: SocketAddr,
     /// Whether it must answer: an address of the host itself may have no telephone system.
     pub(super) is_expected: bool,

@@ -19,7 +19,6 @@ use crate::runtime::workers::role::WorkerRole;
 /// How often new bridges are looked for. A server takes longer from its start to its first answer.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The sensor of one bridge.
 #[derive(Clone)]
 pub(super) struct BridgeSensor {
     pub(super) bridge: String,

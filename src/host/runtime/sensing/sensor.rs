@@ -37,7 +37,6 @@ pub(crate) struct SensorState {
     pub(crate) guest_reports: GuestReportQueues,
     /// The phones, calls and trunks of telephone systems.
     pub(crate) service: Arc<ServiceState>,
-    /// The records of their calls.
     pub(crate) calls: CallRecords,
     /// Which servers send RTP, and which fail their checks.
     pub(crate) gaps: Gaps,

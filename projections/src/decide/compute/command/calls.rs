@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// A telephone system whose calls are recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RecordedSystem {
-    /// A virtual server.
     Server(ServerId),
     /// A named telephone system.
     Named(IpNet),

@@ -15,7 +15,6 @@ pub enum CustomerCommand {
     Unblock(Vec<IpAddr>),
     /// Put networks on one of its lists.
     List {
-        /// The list.
         list: AddressList,
         /// The networks; a single address is a full-length prefix.
         networks: Vec<IpNet>,
@@ -77,6 +76,5 @@ pub struct UsageReport {
     pub skipped: u32,
     /// Whether no further report about this day follows.
     pub is_last: bool,
-    /// The servers.
     pub servers: Vec<ServerUsage>,
 }

@@ -18,7 +18,6 @@ pub enum FencingReport {
     Asked(Vec<(ServerId, HostId, Option<bool>)>),
     /// A person has started a server from a recovery point on the reporting host.
     RanAlone {
-        /// The server.
         server: ServerId,
         /// The pool in which it runs.
         pool: String,

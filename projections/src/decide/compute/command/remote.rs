@@ -71,7 +71,6 @@ pub enum Trusted {
 /// What a source tells its site of one server. It is also a part of their protocol, in JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedServer {
-    /// The server.
     pub server: ServerId,
     /// Its state at the source.
     pub state: SourceState,
@@ -82,9 +81,7 @@ pub struct ReportedServer {
 /// A snapshot that lies in an adopted pool, or a backup that lies in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundRecoveryPoint {
-    /// Its server.
     pub server: ServerId,
-    /// Its id.
     pub point: RecoveryPointId,
     /// When it was taken.
     pub taken_at: Timestamp,
@@ -134,7 +131,6 @@ pub struct NewInvitation {
 /// A site that has accepted this cluster's key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pairing {
-    /// The pairing.
     pub id: PairingId,
     /// This cluster's key for the pairing.
     pub key: Sealed,
@@ -184,9 +180,7 @@ pub enum RemoteCommand {
     KeepSettings(Trusted),
     /// Add or change a dataset in a repository, and say whether backups are removed there.
     DefineRepository {
-        /// The dataset.
         dataset: Dataset,
-        /// Its repository.
         repository: Repository,
         /// Whether it is added.
         is_new: bool,
@@ -221,7 +215,6 @@ pub enum RemoteReport {
     Offered {
         /// The name of the source.
         site: String,
-        /// The recovery point.
         copy: Box<FoundRecoveryPoint>,
         /// The kind of store that it needs.
         store: StoreKind,
@@ -255,7 +248,6 @@ pub enum RemoteReport {
     SnapshotWanted {
         /// The name of the source.
         site: String,
-        /// The server.
         server: ServerId,
         /// The id that the snapshot gets.
         point: RecoveryPointId,

@@ -27,7 +27,6 @@ const MAX_ENDED_SESSIONS: usize = 2_048;
 /// What goes with a partition.
 #[derive(Debug, Clone)]
 pub struct Contents<'a> {
-    /// Its virtual servers.
     pub servers: Vec<&'a Server>,
     /// The snapshots, recovery points and backups of its servers, also of deleted ones.
     pub copies: Vec<&'a RecoveryPoint>,

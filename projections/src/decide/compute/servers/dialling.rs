@@ -13,11 +13,9 @@ use crate::decide::compute::state::{Compute, Server};
 pub enum HomeSource {
     /// Its own setting.
     Server,
-    /// That of its customer.
     Customer,
     /// The number that it shows its carriers.
     Learned,
-    /// That of the cluster.
     Cluster,
 }
 

@@ -12,9 +12,7 @@ use crate::decide::compute::state::{Compute, Server};
 /// Where another host could continue a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Recovery<'a> {
-    /// That host.
     pub host: HostId,
-    /// Its pool.
     pub pool: &'a str,
     /// The recovery point; `None`: the pool is shared, and has every write.
     pub point: Option<&'a RecoveryPoint>,

@@ -126,7 +126,6 @@ pub struct RepositoryState {
     pub never_deletes: bool,
     /// Whether its server has refused a removal since its settings were last saved.
     pub refuses_removal: bool,
-    /// Its checks.
     pub checks: RepositoryChecks,
     /// The hosts that have its folder from another machine.
     pub mounted_at: Vec<log_format::ids::HostId>,

@@ -21,7 +21,6 @@ pub(in crate::decide::compute) static NO_LISTS: CustomerLists = CustomerLists {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PartitionEntry")]
 pub struct CustomerEntry {
-    /// The list.
     pub list: AddressList,
     /// When it was made.
     pub since: Timestamp,

@@ -23,7 +23,6 @@ pub struct GatewayFence {
     pub since: Timestamp,
     /// The name of the network of its first address when the fencing began.
     pub network: String,
-    /// That address.
     pub address: IpAddr,
 }
 

@@ -37,7 +37,6 @@ pub(in crate::decide::compute) struct Routes {
 /// The host to which an address should lead.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Holder {
-    /// The host.
     pub host: HostId,
     /// The server there that has the address, or one with forwards at it.
     #[serde(rename = "vps")]

@@ -30,7 +30,6 @@ const NOTICED_PAUSE: Duration = Duration::from_secs(1);
 /// An outage, with what became known after its end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageRecord {
-    /// The outage.
     pub outage: ServerOutage,
     /// Its end; `None`: it lasts.
     pub until: Option<Timestamp>,

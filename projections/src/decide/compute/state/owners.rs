@@ -71,7 +71,6 @@ pub(super) struct Ownership {
 /// The calls that a server had before it went to another customer.
 #[derive(Debug, Clone, Copy)]
 pub struct FormerCalls<'a> {
-    /// The server.
     pub server: ServerId,
     /// Its name when it was given away.
     pub name: &'a str,

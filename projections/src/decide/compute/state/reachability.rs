@@ -15,7 +15,6 @@ const fn is_of_source(point: &RecoveryPoint) -> bool {
 }
 
 impl Server {
-    /// Its forwards.
     pub fn forwards(&self) -> Option<&Forwards> {
         self.profile.reachability().forwards.as_ref()
     }

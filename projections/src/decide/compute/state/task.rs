@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 /// A step that is done.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepResult {
-    /// The step.
     pub step: Step,
     /// When the step ended.
     pub at: Timestamp,
@@ -25,7 +24,6 @@ pub struct StepResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Job")]
 pub struct Task {
-    /// The job's id.
     pub id: TaskId,
     /// The command that started the job.
     pub command: CommandId,
@@ -293,7 +291,6 @@ impl Task {
 /// One run of a schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
-    /// The run's id.
     pub id: RunId,
     /// The command that started the run.
     pub command: CommandId,

@@ -23,7 +23,6 @@ pub struct PartName(pub [u8; 32]);
 pub struct Part(Arc<Segment>);
 
 impl Part {
-    /// Its name.
     pub fn name(&self) -> PartName {
         PartName(CanonicalHasher::of(|out| {
             self.0.len().put(out);

@@ -28,7 +28,6 @@ const NOWHERE: &str = "none";
 /// The names that a search may contain.
 #[derive(Debug, Clone, Default)]
 pub struct KnownNames {
-    /// The hosts.
     pub hosts: Vec<(HostId, String)>,
     /// The telephone systems.
     pub endpoints: Endpoints,
@@ -38,7 +37,6 @@ pub struct KnownNames {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{term}: {advice}")]
 pub struct FilterError {
-    /// The term.
     pub term: String,
     /// What to type instead.
     pub advice: String,

@@ -21,7 +21,6 @@ pub const MAX_BUCKETS: u64 = 4_096;
 /// Values that a count has room for at first: all countries, or the addresses of a cluster.
 const USUAL_VALUES: usize = 1_024;
 
-/// The order of attacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttackOrder {
     /// The latest first.

@@ -20,7 +20,6 @@ const GROUPED: usize = 1 << 22;
 /// The attacks of one source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceRow {
-    /// The address.
     pub source: IpAddr,
     /// Its country at the last attack, if known.
     pub country: Option<Country>,
@@ -30,7 +29,6 @@ pub struct SourceRow {
     pub first: Timestamp,
     /// When the last one was accepted.
     pub last: Timestamp,
-    /// Their kinds.
     pub kinds: BTreeSet<AttackKind>,
 }
 
