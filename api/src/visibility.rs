@@ -226,7 +226,6 @@ impl Viewer<'_> {
     }
 
     /// An event that names only an id or a name is hidden once the cluster has forgotten its owner.
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
         use ComputeEvent as E;
         let compute = &self.views.compute;

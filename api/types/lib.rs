@@ -8,7 +8,6 @@
 //!
 //! A doc comment is the description in the OpenAPI document: run `make openapi` after a change.
 
-#![expect(missing_docs, reason = "a member whose name says all has no description")]
 
 #[macro_use]
 mod words;

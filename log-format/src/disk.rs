@@ -103,7 +103,6 @@ pub enum Access {
 
 /// An operation of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "each is the operation of the same name")]
 pub enum Operation {
     CreateDir,
     Create,

@@ -42,7 +42,6 @@ const ADDRESS: &[(&str, &str)] = &[("source", "address"), ("network", "address")
 const TOKENS: &[(&str, &str)] = &[("token", "token"), ("tokens", "token"), ("email", "user")];
 
 /// `None`: the kind is an observation or bookkeeping, and no action.
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
     let (action, targets): (_, &[_]) = match kind {
         Kind::AddressBlocked => ("address.block", ADDRESS),

@@ -153,7 +153,6 @@ impl HostView {
 
 /// A host's part in consensus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the terms are Raft's own")]
 pub enum Role {
     Leader,
     Follower,

@@ -234,7 +234,6 @@ impl<'a> Subjects<'a> {
         }
     }
 
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn of_compute(&mut self, event: &'a ComputeEvent) -> &mut Self {
         use ComputeEvent as E;
         match event {

@@ -24,7 +24,6 @@ pub enum Undo {
 
 impl Undo {
     /// The answer for a kind of event.
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     #[expect(clippy::match_same_arms, reason = "the same answer has different reasons")]
     pub const fn of(kind: Kind) -> Self {
         match kind {

@@ -55,7 +55,6 @@ const CHANGES_OF_A_WRITE: u64 = 8;
 
 /// A class of faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "`Fault`, `Weather` and `Faults` say what each is")]
 pub enum Class {
     FiveHosts,
     Drop,

@@ -2,7 +2,6 @@
 //! for each subcommand. It knows the API only by `api-types`, and nothing of a running host's code.
 
 #![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
-#![expect(missing_docs, reason = "clap makes help texts of doc comments")]
 
 #[macro_use]
 pub mod print;

@@ -43,7 +43,6 @@ mod generated {
         clippy::allow_attributes,
         clippy::panic,
         clippy::unwrap_used,
-        clippy::too_many_lines,
         reason = "the generator's style"
     )]
     include!(concat!(env!("OUT_DIR"), "/mod.rs"));

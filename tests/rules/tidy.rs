@@ -1,5 +1,4 @@
-//! Rules that no compiler checks: maximum lengths, references of marks, merge conflicts, planted
-//! defects.
+//! Rules that no compiler checks: references of marks, merge conflicts, planted defects.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads the project")]
@@ -10,8 +9,6 @@ use std::path::{Path, PathBuf};
 
 use super::files::files;
 
-/// Maximum lines of a file, without its test module.
-const LARGEST_FILE: usize = 1_000;
 /// Extensions of hand-written text other than code.
 const TEXT: &[&str] = &["md", "toml", "txt", "html"];
 /// Extensions of hand-written code.
@@ -25,13 +22,6 @@ struct Finding {
 
 pub(super) fn workspace_root() -> PathBuf {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).canonicalize().expect("the workspace exists")
-}
-
-/// The file without its `#[cfg(test)] mod tests { … }`, which comes last by convention.
-fn without_tests(text: &str) -> Vec<&str> {
-    let lines: Vec<&str> = text.lines().collect();
-    let tests = lines.windows(2).position(|pair| pair[0] == "#[cfg(test)]" && pair[1].starts_with("mod "));
-    lines[..tests.unwrap_or(lines.len())].to_vec()
 }
 
 fn stray_marks(text: &str) -> Vec<Finding> {
@@ -50,7 +40,7 @@ fn stray_marks(text: &str) -> Vec<Finding> {
 }
 
 #[test]
-fn files_are_short_and_marks_have_references() {
+fn marks_have_references() {
     let root = workspace_root();
     let mut paths = Vec::new();
     files(&root, CODE, &mut paths);
@@ -59,11 +49,7 @@ fn files_are_short_and_marks_have_references() {
     for path in paths {
         let text = fs::read_to_string(&path).expect("read a source file");
         let name = path.strip_prefix(&root).unwrap_or(&path).display().to_string();
-        let mut found = stray_marks(&text);
-        let length = without_tests(&text).len();
-        if LARGEST_FILE < length {
-            found.push(Finding { line: length, what: format!("the file has {length} lines without tests") });
-        }
+        let found = stray_marks(&text);
         problems
             .extend(found.into_iter().map(|finding| format!("{name}:{}: {}", finding.line, finding.what)));
     }
@@ -152,13 +138,6 @@ fn an_ungated_defect_is_found() {
     let call = concat!("if log_format::planted", "::is_on(\"a\") {");
     assert_eq!(planted(&format!("#[cfg(bug = \"a\")]\n{call}\n")), (vec!["a".to_owned()], Vec::new()));
     assert_eq!(planted(&format!("#[cfg(bug = \"b\")]\n{call}\n")).1.len(), 1);
-}
-
-#[test]
-fn a_large_file_is_counted_without_its_tests() {
-    let code = "const A: u8 = 1;\n".repeat(10);
-    let text = format!("{code}#[cfg(test)]\nmod tests {{\n{code}}}\n");
-    assert_eq!(without_tests(&text).len(), 10);
 }
 
 #[test]

@@ -176,7 +176,6 @@ named! {
 named! {
     /// SIP method or protocol of an attack.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-    #[expect(missing_docs, reason = "each is the method or protocol of the same name")]
     pub enum AttackKind {
         Register = "REGISTER",
         Options = "OPTIONS",

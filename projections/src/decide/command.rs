@@ -530,7 +530,6 @@ impl Command {
     }
 
     /// The events that follow from the command, or why it is refused.
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
     pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
         let seen = denylist::Observer { host: self.origin.host, at: self.observed_at };

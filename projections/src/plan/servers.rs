@@ -465,7 +465,6 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
     Some(Action::Request(order, None))
 }
 
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each step")]
 fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
     let own = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);

@@ -8,7 +8,6 @@ use super::event_text::counted;
 use super::protection::sentence::quoted;
 use crate::moment::moment;
 
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &AccountEvent) -> String {
     match event {
         AccountEvent::CustomerCreated(new) => format!("The customer {} was added.", named(&new.customer)),

@@ -39,7 +39,6 @@ fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
 }
 
 /// Describes the event in one sentence. `host` returns the display name of a host.
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) -> String {
     match event {
         ComputeEvent::HostCapabilitiesReported(reported) => match &reported.capabilities {

@@ -5,7 +5,6 @@ use crate::scan;
 /// A client's credentials. A missing value is `None`. Quoted values come without quotes and with
 /// their escapes (see [`unescaped`]).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[expect(missing_docs, reason = "each is the digest parameter of the same name")]
 pub struct Credentials<'a> {
     pub username: Option<&'a [u8]>,
     pub realm: Option<&'a [u8]>,
@@ -43,7 +42,6 @@ impl<'a> Credentials<'a> {
 
 /// A server's challenge. Values as in [`Credentials`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[expect(missing_docs, reason = "each is the digest parameter of the same name")]
 pub struct Challenge<'a> {
     pub realm: &'a [u8],
     pub nonce: &'a [u8],

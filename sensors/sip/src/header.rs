@@ -4,7 +4,6 @@ use crate::scan;
 
 /// The headers that are known by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is the header of the same name")]
 pub enum HeaderName {
     Via,
     From,

@@ -67,7 +67,6 @@ use crate::workload::{ObservationNumber, Submission};
 
 /// The check that found a violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the module's list describes each")]
 pub enum Checker {
     Log,
     Once,

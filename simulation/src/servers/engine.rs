@@ -247,7 +247,6 @@ impl Engine {
     }
 
     /// The part of a request that stays when it is cut off.
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each request")]
     pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
             EngineRequest::MakeVolume { epoch_token, pool, setup, .. } => {
@@ -327,7 +326,6 @@ impl Engine {
     }
 
     /// Carries a request out. A later epoch may have come since its beginning.
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each request")]
     pub(super) fn finish(
         &mut self,
         ceph: &mut Ceph,

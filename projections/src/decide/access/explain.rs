@@ -22,7 +22,6 @@ pub struct AccessQuestion<'a> {
 
 /// How it stands with one condition. All must be met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "`sentence` words each case")]
 pub enum AccessFinding {
     UserActive,
     UserSuspended,

@@ -61,7 +61,6 @@ fn require_host(rules: &Rules<'_>) -> Result<(), Refused> {
     allow(rules.command.by.credential.is_none(), "only a host reports that")
 }
 
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
     match asked {
         ComputeCommand::Report(report) => require_host(rules).map(|()| rules.report(report)),

@@ -24,7 +24,6 @@ pub enum BackupRule {
 }
 
 /// What a state keeps of a kind. There is no wildcard, so that each new kind has to answer.
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub fn backup_rule(kind: Kind) -> BackupRule {
     match kind {
         // Lists and settings.

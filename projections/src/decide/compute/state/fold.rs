@@ -127,7 +127,6 @@ impl Compute {
         }
     }
 
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
             ComputeEvent::HostCapabilitiesReported(reported) => self.apply_host_capabilities(reported, at),
