@@ -71,11 +71,15 @@ const height = Math.ceil(geoPath(projection).bounds(all)[1][1]) + MARGIN;
 function ringsOf(land) {
   const rings = [];
   const add = (x, y) => {
-    const [last, point] = [rings.at(-1).at(-1), [Math.round(x), Math.round(y)]];
+    const last = rings.at(-1).at(-1);
+    const point = [Math.round(x), Math.round(y)];
     if (last === undefined || last[0] !== point[0] || last[1] !== point[1]) rings.at(-1).push(point);
   };
   const context = {
-    moveTo: (x, y) => (rings.push([]), add(x, y)),
+    moveTo: (x, y) => {
+rings.push([]);
+add(x, y);
+},
     lineTo: add,
     closePath: () => {},
     arc: () => {},
@@ -102,10 +106,12 @@ function middleOf(rings) {
 
 /** A path of SVG with relative points, which are short: `m12 7 3-1-4 2z`. */
 function pathOf(rings) {
-  let [fromX, fromY] = [0, 0];
+  let fromX = 0;
+  let fromY = 0;
   return rings
     .map((ring) => {
-      let [x, y] = [fromX, fromY];
+      let x = fromX;
+      let y = fromY;
       [fromX, fromY] = ring[0];
       const steps = ring.flatMap((point) => {
         const step = [point[0] - x, point[1] - y];

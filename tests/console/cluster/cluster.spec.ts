@@ -53,7 +53,8 @@ test('a block made at one host shows at the others without a reload', async ({ w
 });
 
 test('the moment before a block does not show it and cannot be changed', async ({ watch }) => {
-  const [earlier, later] = ['198.51.100.42', '198.51.100.43'];
+  const earlier = '198.51.100.42';
+  const later = '198.51.100.43';
   const page = await open(watch, second, '/blocks');
   await blockByHand(page, earlier);
   await blockByHand(page, later);

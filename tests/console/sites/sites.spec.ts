@@ -27,7 +27,8 @@ async function openSite(watch: Watch): Promise<Page> {
 }
 
 test('a site is paired, drills, takes over and gives the server back', async ({ watch }) => {
-  const [site, source] = [await openSite(watch), await watch.open('/sites')];
+  const site = await openSite(watch);
+  const source = await watch.open('/sites');
   await checkLooks(source, 'sites-none');
   await press(site, 'Invite a source');
   await site.getByRole('dialog').getByLabel('Name', { exact: true }).fill('main');

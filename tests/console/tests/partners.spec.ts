@@ -5,7 +5,8 @@ import { expect, rowOf, test } from '../support/test.ts';
 test('a partner is found, and removed after a question', async ({ watch }) => {
   const page = await watch.open('/blocks', { colorScheme: 'light', reducedMotion: 'reduce' });
   // Only a sensor can give standing, so the test answers for the host.
-  const [since, until] = [new Date().toISOString(), new Date(Date.now() + 30 * 86_400_000).toISOString()];
+  const since = new Date().toISOString();
+  const until = new Date(Date.now() + 30 * 86_400_000).toISOString();
   const common = {
     customer: null,
     accounts: 0,

@@ -135,7 +135,8 @@ test('a console whose host is silent turns grey, links to the other hosts, and r
   await picture(page, 'silent-host');
   await checkFitsPhone(page, 'silent-host');
 
-  const [waiting, before] = [held, streams];
+  const waiting = held;
+  const before = streams;
   held = null;
   for (const route of waiting) void route.fallback();
   await expect(notice).toBeHidden();

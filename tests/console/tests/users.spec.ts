@@ -10,7 +10,10 @@ import { expect, loaded, picture, rowOf, test, type Watch } from '../support/tes
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const PASSWORD = 'seven herons on a wire';
-const [ANA, BEN, CLEO, DAN] = ['ana@example.com', 'ben@example.com', 'cleo@example.com', 'dan@example.com'];
+const ANA = 'ana@example.com';
+const BEN = 'ben@example.com';
+const CLEO = 'cleo@example.com';
+const DAN = 'dan@example.com';
 const ADDRESS = '198.51.100.122';
 
 /** The session of Ana, the administrator. */

@@ -27,7 +27,8 @@ test('a host that has not read the past yet is asked again, and its progress is 
 
 test('the moment joins the query of a path, and the time of the past does not set the clock', async () => {
   const fetch = vi.fn((_url: string) => Promise.resolve(Response.json({ now: '2026-01-02T12:00:00Z' })));
-  const [onServerTime, onPastTime] = [vi.fn(), vi.fn()];
+  const onServerTime = vi.fn();
+  const onPastTime = vi.fn();
   vi.stubGlobal('fetch', fetch);
   connect({ at: () => '7', onServerTime, onPastTime });
   await get('/backups?dataset=daily', { per: 5 });

@@ -42,7 +42,8 @@ const HEATS = 5;
 /** Shades from the least to the most of these numbers. Each is the same multiple of the one before: with equal steps, one country would make all others pale. */
 export function shades(numbers: readonly number[]): Shade[] {
   if (numbers.length === 0) return [];
-  const [min, max] = [Math.min(...numbers), Math.max(...numbers)];
+  const min = Math.min(...numbers);
+  const max = Math.max(...numbers);
   const from = Math.max(min, 1);
   const steps = Array.from({ length: HEATS - 1 }, (_, step) =>
     Math.round(Number((from * ((max + 1) / from) ** ((step + 1) / HEATS)).toPrecision(2))),

@@ -42,7 +42,8 @@ export class Watchdog {
 
   async #ask(): Promise<void> {
     this.#request?.abort();
-    const { signal } = (this.#request = new AbortController());
+    this.#request = new AbortController();
+    const { signal } = this.#request;
     this.#sinceAsked = 0;
     const hasAnswered = await this.ask(signal);
     if (signal.aborted) return;

@@ -60,7 +60,8 @@ export class Polled<Document> {
     clearTimeout(this.#timer);
     this.#request?.abort();
     if (path === null) return;
-    const { signal } = (this.#request = new AbortController());
+    this.#request = new AbortController();
+    const { signal } = this.#request;
     const began = Date.now();
     try {
       const value = await (this.options.fetch?.(path, signal) ?? api.get<Document>(path, {}, signal));

@@ -38,7 +38,8 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
   async function accounts(): Promise<Target[]> {
     // In "Park 103", the words before the account name its server or its customer. A number may have spaces.
     const parts = /\p{L}/u.test(wanted) ? wanted.split(/\s+/) : [wanted];
-    const [account, whose] = [parts.pop() ?? '', parts];
+    const account = parts.pop() ?? '';
+    const whose = parts;
     const all =
       may('vps.read') && account.length > 1
         ? await api.get<PhoneList>('/phones', { q: account, per: MAX_PHONES }, signal)

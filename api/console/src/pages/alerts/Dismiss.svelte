@@ -19,7 +19,8 @@
 
   async function dismiss(): Promise<void> {
     // An alert that opens while the question is shown stays open.
-    const [asked, about] = [able, what];
+    const asked = able;
+    const about = what;
     const items = [...new Set(asked.map(({ subject }) => visible(subject.name)))];
     const question = {
       title: say.dismissTitle(asked.length),

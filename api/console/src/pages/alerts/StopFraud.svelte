@@ -21,7 +21,8 @@
   );
 
   async function stop(): Promise<void> {
-    const [servers, about] = [open.map(({ subject }) => subject), what];
+    const servers = open.map(({ subject }) => subject);
+    const about = what;
     const items = servers.map(({ name }) => visible(name));
     if (!(await questions.ask({ title: say.title, text: say.text, items, yes: say.stop }))) return;
     for (const { id } of servers)

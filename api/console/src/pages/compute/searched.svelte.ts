@@ -29,7 +29,8 @@ export class Searched<Answer extends List> extends Polled<Answer> {
     let order = steadyOrder(keyOf);
     $effect(() => this.follow());
     $effect(() => {
-      const [answer, before] = [this.value, untrack(() => this.shown)];
+      const answer = this.value;
+      const before = untrack(() => this.shown);
       if (answer === null || (answer.counts?.trouble ?? 0) > (before?.counts?.trouble ?? 0))
         order = steadyOrder(keyOf);
       if (answer !== null) this.shown = { ...answer, items: order(answer.items) };

@@ -66,7 +66,10 @@
       aria-label={say(land.n, land.name)}
       onpointerenter={() => (pointed = code)}
       onpointerleave={() => (pointed = null)}
-      onfocus={() => (pointed = stop = code)}
+      onfocus={() => {
+stop = code;
+pointed = code;
+}}
       onblur={() => (pointed = null)}
       onkeydown={(press) => move(press, code)}
       onclick={(click) => open(click, code)}

@@ -28,7 +28,8 @@
     event.preventDefault();
     const form = event.currentTarget;
     const typed = new FormData(form);
-    const [name, customer] = ['name', 'customer'].map((field) => String(typed.get(field) ?? '').trim());
+    const name = String(typed.get('name') ?? '').trim();
+    const customer = String(typed.get('customer') ?? '').trim();
     if (refused !== null || !name) return;
     if (!(await names.give({ network: address, name, customer: customer ?? '' }, null))) return;
     form.closest('li')?.nextElementSibling?.querySelector('input')?.focus();

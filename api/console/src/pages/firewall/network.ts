@@ -10,7 +10,9 @@ export function isNetwork(text: string): boolean {
   const [address = '', prefix, ...rest] = text.split('/');
   if (!isAddress(address) || rest.length > 0) return false;
   if (prefix === undefined) return true;
-  const [widest, longest] = address.includes(':') ? [WIDEST.v6, 128] : [WIDEST.v4, 32];
+  const isV6 = address.includes(':');
+  const widest = isV6 ? WIDEST.v6 : WIDEST.v4;
+  const longest = isV6 ? 128 : 32;
   return /^\d{1,3}$/.test(prefix) && widest <= Number(prefix) && Number(prefix) <= longest;
 }
 

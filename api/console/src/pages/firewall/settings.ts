@@ -78,7 +78,8 @@ export function presetOf(settings: Settings): Preset | null {
 export function same(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null)
     return one === other;
-  const [left, right] = [one as Record<string, unknown>, other as Record<string, unknown>];
+  const left = one as Record<string, unknown>;
+  const right = other as Record<string, unknown>;
   const names = Object.keys(left);
   return names.length === Object.keys(right).length && names.every((name) => same(left[name], right[name]));
 }

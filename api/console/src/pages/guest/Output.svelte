@@ -38,7 +38,8 @@
   async function follow(): Promise<void> {
     const { signal } = (request = new AbortController());
     const decoder = new TextDecoder();
-    [received, ending] = ['', null];
+    received = '';
+    ending = null;
     try {
       for await (const bytes of api.stream(path, { follow: 'true' }, signal)) {
         received = keepEnd(received + decoder.decode(bytes, { stream: true }));

@@ -28,10 +28,13 @@
 
   function connect(): void {
     if (frame === undefined) return;
-    [session, reason] = ['connecting', ''];
+    session = 'connecting';
+    reason = '';
     const socket = new WebSocket(socketUrl(`/vps/${vps.id}/screen`));
     socket.addEventListener('close', (closed) => {
-      [session, reason, screen] = [session === 'open' ? 'cut' : 'refused', closed.reason, null];
+      session = session === 'open' ? 'cut' : 'refused';
+      reason = closed.reason;
+      screen = null;
     });
     screen = new RFB(frame, socket);
     screen.background = 'none';

@@ -39,7 +39,8 @@ export class Shell {
     this.close();
     this.state = { kind: 'connecting' };
     this.hasDropped = false;
-    const socket = (this.#socket = new WebSocket(socketUrl(`/vps/${this.vps}/exec`)));
+    const socket = new WebSocket(socketUrl(`/vps/${this.vps}/exec`));
+    this.#socket = socket;
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => {
       socket.send(
@@ -59,7 +60,9 @@ export class Shell {
   /** Closes the connection, and the host then ends the shell. */
   close(): void {
     if (this.#socket === null) return;
-    this.#socket.onopen = this.#socket.onmessage = this.#socket.onclose = null;
+    this.#socket.onopen = null;
+    this.#socket.onmessage = null;
+    this.#socket.onclose = null;
     this.#socket.close();
     this.#socket = null;
   }

@@ -67,7 +67,8 @@ export function changedLimits(
   { engine, memoryBytes, had, mayLoosen }: Terms,
   refuse: (field: Limit, text: string) => never,
 ): Partial<Limits> {
-  const [before, defaults] = [typedLimits(had), defaultLimits(memoryBytes)];
+  const before = typedLimits(had);
+  const defaults = defaultLimits(memoryBytes);
   const member = (limit: Limit) => {
     const value = read(limit, typed[limit].trim(), refuse);
     const most = (had ?? defaults)[limit];

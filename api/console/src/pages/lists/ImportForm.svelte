@@ -27,7 +27,9 @@
   const effective = $derived((found?.new ?? 0) + (found?.changed ?? 0));
 
   function choose(chosen: File | null): void {
-    [file, set, doubtful] = [chosen, '', false];
+    file = chosen;
+    set = '';
+    doubtful = false;
     void compare();
   }
 

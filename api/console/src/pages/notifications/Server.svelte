@@ -70,7 +70,10 @@
     <Select
       label={say.signIn}
       bind:value={
-        () => fields.signIn, (signIn) => ((edits.fields = withSignIn(fields, signIn)), (edits.problem = null))
+        () => fields.signIn, (signIn) => {
+edits.fields = withSignIn(fields, signIn);
+edits.problem = null;
+}
       }
     >
       {#each Object.entries(say.signIns) as [name, text] (name)}<option value={name}>{text}</option>{/each}

@@ -26,7 +26,8 @@ function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string
 
 /** Returns whether the removal has begun. */
 export async function remove(name: string): Promise<boolean> {
-  const [say, path] = [words.partitions, `/partitions/${name}`];
+  const say = words.partitions;
+  const path = `/partitions/${name}`;
   // A user who cannot see what goes removes only an empty partition.
   const shown = may('vps.read') ? await attempt(name, () => api.get<Quotas>(path)) : { contents: null };
   if (shown === null) return false;

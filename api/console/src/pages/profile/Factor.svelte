@@ -33,7 +33,8 @@
 
   function go(next: Step): void {
     step = next;
-    password = code = '';
+    password = '';
+    code = '';
     sending.problem = null;
   }
 

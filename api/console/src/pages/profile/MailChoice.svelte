@@ -32,10 +32,14 @@
   /** Writes go one after the other, so that the last click wins. */
   let writes = Promise.resolve();
 
-  $effect(() => (void reach, stored.follow()));
+  $effect(() => {
+void reach;
+return stored.follow();
+});
 
   function choose(before: Choice, kind: Kind, checked: boolean): void {
-    const [choice, to] = [{ ...before, [kind]: checked }, path];
+    const choice = { ...before, [kind]: checked };
+    const to = path;
     const { each_attack, daily_summary, alerts } = choice;
     // Until the user chooses, the role decides about alerts.
     const body = { each_attack, daily_summary, ...(kind === 'alerts' && { alerts }) };

@@ -6,7 +6,8 @@ export const MAX_PORT = 65_535;
 export function readPorts(text: string): string | null {
   const found = /^(\d{1,5})(?:\s*[-–]\s*(\d{1,5}))?$/.exec(text.trim());
   if (found === null) return null;
-  const [first, last] = [Number(found[1]), Number(found[2] ?? found[1])];
+  const first = Number(found[1]);
+  const last = Number(found[2] ?? found[1]);
   if (first < 1 || last < first || last > MAX_PORT) return null;
   return first === last ? String(first) : `${first}-${last}`;
 }

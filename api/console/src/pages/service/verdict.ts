@@ -55,7 +55,8 @@ export function timeAway({ longest_registration_seconds: seconds }: Service): st
 export function trunkTroubles(trunks: readonly Trunk[]): { what: string; advice: string }[] {
   const say = words.service;
   return trunks.flatMap(({ registrar, account, state, status }) => {
-    const [carrier, trunk] = [visible(registrar), say.trunk(visible(account)).trimEnd()];
+    const carrier = visible(registrar);
+    const trunk = say.trunk(visible(account)).trimEnd();
     if (state === 'registered') return [];
     if (state === 'refused')
       return { what: say.trunkRefused(carrier, trunk, status), advice: say.trunkRefusedMore };

@@ -35,7 +35,8 @@
 
   function clearIfWrong(field: string, text: string): void {
     if (sending.problem?.status !== 401) return;
-    password = oneTime = '';
+    password = '';
+    oneTime = '';
     sending.refuse(field, text);
   }
 

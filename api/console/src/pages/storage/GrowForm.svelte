@@ -20,7 +20,8 @@
   let typed = $state('');
 
   function request() {
-    const [wanted, total] = [bytes('to', typed), pool.total_bytes];
+    const wanted = bytes('to', typed);
+    const total = pool.total_bytes;
     if (total !== null && wanted <= total) refuse('to', say.notLarger(typed, size(total)));
     return { host: host.id, loop_bytes: wanted };
   }

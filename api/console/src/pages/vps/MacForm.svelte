@@ -63,7 +63,10 @@
     label={say.mac}
     hint={say.macKept}
     {sending}
-    bind:value={() => typed, (text) => ((typed = text), check())}
+    bind:value={() => typed, (text) => {
+typed = text;
+check();
+}}
   />
   <p><button type="button" class="button small" onclick={generate}>{form.generate}</button></p>
   {#if canBeLive}<Check label={form.live} bind:checked={live} />{:else}<p>{form.atNextStart}</p>{/if}

@@ -53,7 +53,9 @@ function pairing(of: Told['of']): string {
 }
 
 function fault({ of, host }: Told): string {
-  const [where, name, isOver] = [host(of('host')), of('name'), of('over') === 'true'];
+  const where = host(of('host'));
+  const name = of('name');
+  const isOver = of('over') === 'true';
   if (of('fault') === 'stalled') return `${where} hängt${isOver ? ' nicht mehr' : ''}.`;
   if (of('fault') === 'port')
     return `Ein Programm auf ${where} belegt den weitergeleiteten Port ${name}${isOver ? ' nicht mehr' : ''}.`;
