@@ -30,9 +30,15 @@
   const hasPage = $derived(Page !== null);
 
   $effect(() => void (hasPage && untrack(loadDailyPages)));
-  $effect(() => (signedIn ? sessions.follow() : undefined));
-  $effect(() => (signedIn ? silence.follow() : undefined));
-  $effect(() => (seesHosts ? untrack(() => hosts.follow()) : undefined));
+  $effect(() => {
+    if (signedIn) return sessions.follow();
+  });
+  $effect(() => {
+    if (signedIn) return silence.follow();
+  });
+  $effect(() => {
+    if (seesHosts) return untrack(() => hosts.follow());
+  });
   $effect(() => {
     if (!hasStream) return;
     live.start();

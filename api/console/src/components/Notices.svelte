@@ -20,10 +20,14 @@
   const list = new Intl.ListFormat(words.locale);
   const ownAddress = laterWithTexts(() => import('../pages/protection/OwnAddress.svelte'), 'own-protection');
   const isCustomer = $derived(!isProvider() && mayInOwn('sip.read'));
-  $effect(() => (isCustomer ? void ownAddress.load() : undefined));
+  $effect(() => {
+    if (isCustomer) void ownAddress.load();
+  });
   const tally = laterWithTexts(() => import('../pages/alerts/Tally.svelte'), 'alerts');
   const hasTally = $derived(may('vps.read') && notices.some(({ kind }) => kind === 'silent'));
-  $effect(() => (hasTally ? void tally.load() : undefined));
+  $effect(() => {
+    if (hasTally) void tally.load();
+  });
 
   function names(notice: HostNotice): string {
     return list.format(notice.hosts.map((host) => host.name));

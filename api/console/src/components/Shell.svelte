@@ -42,7 +42,9 @@
   );
 
   const moment = new Later(() => import('./Moment.svelte'));
-  $effect(() => (route.at === null ? undefined : void moment.load()));
+  $effect(() => {
+    if (route.at !== null) void moment.load();
+  });
 
   // On small screens the navigation closes once a page is chosen.
   $effect(() => {

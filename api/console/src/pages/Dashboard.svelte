@@ -41,7 +41,9 @@
   const empty = new Later(() => import('../components/Empty.svelte'));
   $effect(() => void (quiet ? empty : details).load());
 
-  $effect(() => (ready && !isLastHour ? trend.follow() : undefined));
+  $effect(() => {
+    if (ready && !isLastHour) return trend.follow();
+  });
 </script>
 
 <Head

@@ -27,7 +27,9 @@
   const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
   let adopting = $state.raw<Holding | null>(null);
   let network = $state.raw<Holding['networks'][number] | null>(null);
-  $effect(() => (network === null ? undefined : void networkForm.load()));
+  $effect(() => {
+    if (network !== null) void networkForm.load();
+  });
 </script>
 
 <Section {title}>

@@ -42,7 +42,9 @@
   const offersTakeover = (alert: Alert) =>
     route.at === null && isMendedByTakeover(alert) && may('vps.takeover') && may('host.read');
   const takeover = laterWithTexts(() => import('../failover/HostTakeover.svelte'), ['compute', 'failover']);
-  $effect(() => (alerts.some(offersTakeover) ? void takeover.load() : undefined));
+  $effect(() => {
+    if (alerts.some(offersTakeover)) void takeover.load();
+  });
 </script>
 
 {#snippet item({ alerts, what, advice, link, affected }: Row)}

@@ -35,7 +35,9 @@
   const first = $derived(isElsewhere ? around.value?.items.find(({ id }) => id === linked) : undefined);
   const rows = $derived(first === undefined ? attacks : [first, ...attacks]);
 
-  $effect(() => (isElsewhere ? untrack(() => around.follow()) : undefined));
+  $effect(() => {
+    if (isElsewhere) return untrack(() => around.follow());
+  });
 
   function toggle(id: string): void {
     route.filter({ open: open === id ? null : id, page: route.params.get('page') });

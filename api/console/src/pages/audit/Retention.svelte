@@ -25,7 +25,9 @@
   let text = $state('');
 
   $effect(() => kept.follow());
-  $effect(() => (may('audit.edit') ? old.follow() : undefined));
+  $effect(() => {
+    if (may('audit.edit')) return old.follow();
+  });
 
   async function expireOld(): Promise<void> {
     if (!(await questions.ask(say.expireOld))) return;

@@ -30,7 +30,9 @@
   const form = laterWithTexts(() => import('./DatasetForm.svelte'), 'repositories');
   /** The dataset of the open form; null for a new one. */
   let editing = $state.raw<Dataset | null>();
-  $effect(() => (editing === undefined ? undefined : void form.load()));
+  $effect(() => {
+    if (editing !== undefined) void form.load();
+  });
 
   function retention(dataset: Dataset): string {
     if (dataset.repository?.never_delete) return say.keepsAll;

@@ -13,7 +13,9 @@
   const phones = new Polled<PhoneList>(() =>
     scope.vps === undefined ? `/phones${query({ ...scope, per: 1 })}` : `/vps/${scope.vps}/phones?per=1`,
   );
-  $effect(() => (may('vps.read') ? phones.follow() : undefined));
+  $effect(() => {
+    if (may('vps.read')) return phones.follow();
+  });
 
   const accounts = $derived(
     phones.value?.failing.filter((one) => account === undefined || one.account === account) ?? [],

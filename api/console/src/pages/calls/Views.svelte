@@ -24,8 +24,12 @@
   const filter = $derived({ ...scope, ...filterOf(route.params) });
   /** A system that is named by its network has no page with phones. */
   const isNetwork = $derived(scope.system?.includes('/'));
-  $effect(() => (isNetwork ? void failing.load() : undefined));
-  $effect(() => (view === undefined ? undefined : void views[view].load()));
+  $effect(() => {
+    if (isNetwork) void failing.load();
+  });
+  $effect(() => {
+    if (view !== undefined) void views[view].load();
+  });
 
   /** The link that was followed is gone, and may have been far down the page. */
   function arrive(link: HTMLElement): void {

@@ -42,7 +42,9 @@
   const downloadForm = laterWithTexts(() => import('../guest/DownloadForm.svelte'));
   let exporting = $state.raw<Point | null>(null);
   const exportForm = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
-  $effect(() => (exporting === null ? undefined : void exportForm.load()));
+  $effect(() => {
+    if (exporting !== null) void exportForm.load();
+  });
 
   function download(point: Point): Promise<void> {
     downloading = point;
@@ -68,7 +70,9 @@
   }
 
   const restoreForm = laterWithTexts(() => import('./RestoreForm.svelte'));
-  $effect(() => (restoring !== null ? void restoreForm.load() : undefined));
+  $effect(() => {
+    if (restoring !== null) void restoreForm.load();
+  });
 </script>
 
 <table class="rows" aria-label={label}>

@@ -33,9 +33,13 @@
   let open = $state<'dataset' | 'defaults' | null>(null);
 
   const datasetForm = new Later(() => import('../backups/DatasetForm.svelte'));
-  $effect(() => (open === 'dataset' ? void datasetForm.load() : undefined));
+  $effect(() => {
+    if (open === 'dataset') void datasetForm.load();
+  });
   const defaultsForm = laterDefaults();
-  $effect(() => (open === 'defaults' ? void defaultsForm.load() : undefined));
+  $effect(() => {
+    if (open === 'defaults') void defaultsForm.load();
+  });
 
   /** Names the first dataset in the defaults. Without any, that would choose against the safe ones. */
   async function useNewDataset(): Promise<void> {

@@ -29,7 +29,9 @@
   const kinds = $derived(new Set(answer?.hosts.flatMap(({ servers }) => servers.map(({ gap }) => gap))));
   const form = laterDefaults();
   let isAsked = $state(false);
-  $effect(() => (isAsked ? void form.load() : undefined));
+  $effect(() => {
+    if (isAsked) void form.load();
+  });
 </script>
 
 <p>{say.about}</p>

@@ -28,7 +28,9 @@
   let adding = $state.raw<HostStorage | 'network' | null>(null);
   const onclose = () => (adding = null);
   const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
-  $effect(() => (adding === 'network' ? void networkForm.load() : undefined));
+  $effect(() => {
+    if (adding === 'network') void networkForm.load();
+  });
 </script>
 
 <p>{say.about}</p>

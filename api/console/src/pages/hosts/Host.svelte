@@ -53,8 +53,12 @@
   const servers = laterWithTexts(() => import('../failover/HostServers.svelte'), ['compute', 'failover']);
   const history = laterWithTexts(() => import('../service/History.svelte'), 'service');
   const load = laterWithTexts(() => import('../service/HostLoad.svelte'), 'service');
-  $effect(() => (alerts.length > 0 ? void rows.load() : undefined));
-  $effect(() => (may('vps.read') ? void servers.load() : undefined));
+  $effect(() => {
+    if (alerts.length > 0) void rows.load();
+  });
+  $effect(() => {
+    if (may('vps.read')) void servers.load();
+  });
   $effect(() => void history.load());
   $effect(() => void load.load());
 </script>

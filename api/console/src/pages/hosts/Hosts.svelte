@@ -28,7 +28,9 @@
   let adding = $state(false);
   let balancing = $state(false);
   const balance = laterBalance();
-  $effect(() => (balancing ? void balance.load() : undefined));
+  $effect(() => {
+    if (balancing) void balance.load();
+  });
   const all = $derived(hosts.cluster?.hosts ?? null);
   const query = $derived(route.params.get('q') ?? '');
   const usages = new Polled<Page<Usage>>(() => (route.at === null ? '/host-usage' : null));

@@ -22,7 +22,9 @@
   const id = $derived(host.id);
   const test = new Resource<Test>(() => '/selftest', { params: () => ({ host: id }), every: EVERY_MS });
   const mayWrite = $derived(hosts.writesRefused === null);
-  $effect(() => (mayWrite ? test.follow() : undefined));
+  $effect(() => {
+    if (mayWrite) return test.follow();
+  });
 
   /** A busy host may answer only when the test is over. */
   let asking = $state(false);

@@ -84,8 +84,12 @@
     if (it?.notes.length) void notes.load();
     if (it?.standing.length) void standing.load();
   });
-  $effect(() => (isRight ? told.follow() : undefined));
-  $effect(() => (isRight ? seen.follow() : undefined));
+  $effect(() => {
+    if (isRight) return told.follow();
+  });
+  $effect(() => {
+    if (isRight) return seen.follow();
+  });
 
   /** Lists, settings and networks may concern any address. */
   function changedBy(event: LiveEvent): boolean {

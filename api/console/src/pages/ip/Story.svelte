@@ -46,7 +46,9 @@
   const told = (event: Entry['events'][number]) => teller.Component?.(event);
 
   $effect(() => log.follow());
-  $effect(() => (words.locale === 'en' ? undefined : void teller.load()));
+  $effect(() => {
+    if (words.locale !== 'en') void teller.load();
+  });
 </script>
 
 <section>

@@ -28,14 +28,20 @@
     fetch: (path, signal) => getAllBy<Endpoint>(({ network }) => network, path, signal, { external: 'true' }),
   });
   const attention = laterWithTexts(() => import('../alerts/Attention.svelte'), 'alerts');
-  $effect(() => (hasAlerts ? open.follow() : undefined));
+  $effect(() => {
+    if (hasAlerts) return open.follow();
+  });
   $effect(() => counts.follow());
   $effect(() => external.follow());
-  $effect(() => (hasAlerts ? void attention.load() : undefined));
+  $effect(() => {
+    if (hasAlerts) void attention.load();
+  });
 
   const hasOutages = $derived(isNow && may('vps.read'));
   const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
-  $effect(() => (hasOutages ? void outages.load() : undefined));
+  $effect(() => {
+    if (hasOutages) void outages.load();
+  });
 
   const value = $derived(counts.value);
   const answers = $derived(
@@ -51,7 +57,9 @@
   const maySetUp = $derived(isNow && may('settings.edit'));
   const isYoung = $derived(maySetUp && hosts.cluster !== null && (hosts.cluster.applied ?? 0) < YOUNG);
   const invitation = laterWithTexts(() => import('../setup/Invitation.svelte'), 'setup');
-  $effect(() => (isYoung ? void invitation.load() : undefined));
+  $effect(() => {
+    if (isYoung) void invitation.load();
+  });
 </script>
 
 {#snippet cards(isHostLost: boolean)}

@@ -65,15 +65,21 @@
   const timeline = laterWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
   $effect(() => void { overview, calls, protection, timeline, usage: retention }[part ?? 'usage'].load());
   const names = laterWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
-  $effect(() => ((part ?? 'usage') === 'usage' ? void names.load() : undefined));
+  $effect(() => {
+    if ((part ?? 'usage') === 'usage') void names.load();
+  });
   const tolls = laterWithTexts(() => import('../calls/Tolls.svelte'), 'calls');
-  $effect(() => ((part ?? 'usage') === 'usage' ? void tolls.load() : undefined));
+  $effect(() => {
+    if ((part ?? 'usage') === 'usage') void tolls.load();
+  });
   const title = $derived(
     visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.partition),
   );
   let editing = $state(false);
   const quotaForm = new Later(() => import('./QuotaForm.svelte'));
-  $effect(() => (mayEdit ? void quotaForm.load() : undefined));
+  $effect(() => {
+    if (mayEdit) void quotaForm.load();
+  });
 </script>
 
 <Head

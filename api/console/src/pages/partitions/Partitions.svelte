@@ -40,8 +40,12 @@
   const removed = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   let adding = $state(false);
 
-  $effect(() => (adding ? void form.load() : undefined));
-  $effect(() => (mayAct('partition.edit') ? void removed.load() : undefined));
+  $effect(() => {
+    if (adding) void form.load();
+  });
+  $effect(() => {
+    if (mayAct('partition.edit')) void removed.load();
+  });
 
   const list = $derived(customers.shown);
   const hasHealth = $derived(list?.items.some(({ health }) => health !== null));

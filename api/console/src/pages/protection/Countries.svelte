@@ -21,7 +21,9 @@
 
   const form = new Later(() => import('./CountriesForm.svelte'));
   let editing = $state(false);
-  $effect(() => (editing ? void form.load() : undefined));
+  $effect(() => {
+    if (editing) void form.load();
+  });
 </script>
 
 <Section title={say.countries}>

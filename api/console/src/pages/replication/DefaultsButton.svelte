@@ -8,7 +8,9 @@
 
   const form = laterDefaults();
   let isAsked = $state(false);
-  $effect(() => (isAsked ? void form.load() : undefined));
+  $effect(() => {
+    if (isAsked) void form.load();
+  });
 </script>
 
 {#if mayAct('replication.edit') && may('host.read') && reachesAll()}<Act onclick={() => (isAsked = true)}>

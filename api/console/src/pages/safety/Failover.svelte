@@ -27,9 +27,13 @@
   const isHosting = $derived(value !== null && hasServers(value));
   const dialogs = { defaults: laterDefaults(), balance: laterBalance() };
   let open = $state<keyof typeof dialogs | null>(null);
-  $effect(() => (open === null ? undefined : void dialogs[open].load()));
+  $effect(() => {
+    if (open !== null) void dialogs[open].load();
+  });
   const fraud = laterWithTexts(() => import('../calls/OpenToFraud.svelte'), 'calls');
-  $effect(() => (isHosting ? void fraud.load() : undefined));
+  $effect(() => {
+    if (isHosting) void fraud.load();
+  });
 </script>
 
 <Head title={words.titles.failover}>

@@ -15,7 +15,9 @@
   /** The remedy whose dialog is open. It outlives its gap. */
   let asked = $state.raw<Remedy | null>(null);
   const onclose = () => (asked = null);
-  $effect(() => (asked === null ? undefined : void (asked.is === 'balance' ? balance : defaults).load()));
+  $effect(() => {
+    if (asked !== null) void (asked.is === 'balance' ? balance : defaults).load();
+  });
 
   function whyNot({ is }: Remedy): string | null {
     if (is === 'defaults') return whyNoDefaults();

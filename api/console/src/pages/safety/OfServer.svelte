@@ -25,7 +25,9 @@
         : say.fences[vps.fence]),
   );
   let isAsked = $state(false);
-  $effect(() => (isAsked ? void form.load() : undefined));
+  $effect(() => {
+    if (isAsked) void form.load();
+  });
 </script>
 
 <Section title={say.ofServer}>

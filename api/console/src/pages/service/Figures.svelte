@@ -17,7 +17,9 @@
   const say = words.service;
   const own = $derived(failing.filter(({ stranger }) => !stranger));
   const table = new Later(() => import('./Failing.svelte'));
-  $effect(() => (own.length > 0 ? void table.load() : undefined));
+  $effect(() => {
+    if (own.length > 0) void table.load();
+  });
 </script>
 
 {#if table.Component !== null}<table.Component accounts={own} />{/if}

@@ -35,7 +35,9 @@
   $effect(() => phones.follow());
   $effect(() => void troubles.load());
   $effect(() => void outages.load());
-  $effect(() => (showsPast() ? undefined : void figures.load()));
+  $effect(() => {
+    if (!showsPast()) void figures.load();
+  });
 
   /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
   const vps = $derived(

@@ -28,7 +28,9 @@
   const shared = words.compute;
   const form = new Later(() => import('./CheckForm.svelte'));
   let isAsked = $state(false);
-  $effect(() => (isAsked ? void form.load() : undefined));
+  $effect(() => {
+    if (isAsked) void form.load();
+  });
 
   const addresses = $derived(addressesOf(vps));
   const { last_stop: stop, load } = $derived(vps);

@@ -57,11 +57,17 @@
     alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
   );
   const rows = new Later(() => import('../alerts/Rows.svelte'));
-  $effect(() => (others.length > 0 ? void rows.load() : undefined));
+  $effect(() => {
+    if (others.length > 0) void rows.load();
+  });
   const unreachable = laterWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
-  $effect(() => (vps.unreachable ? void unreachable.load() : undefined));
+  $effect(() => {
+    if (vps.unreachable) void unreachable.load();
+  });
   const quiet = new Later(() => import('../alerts/Quiet.svelte'));
-  $effect(() => (alerts.length > 0 ? void quiet.load() : undefined));
+  $effect(() => {
+    if (alerts.length > 0) void quiet.load();
+  });
 
   async function unblock(address: string): Promise<void> {
     if (!may('sip.block')) await loadWords(['own-protection']).then(() => unblockOwn(vps.partition, address));

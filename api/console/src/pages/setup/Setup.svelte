@@ -63,13 +63,17 @@
     ),
     copies: laterWithTexts(() => import('../hosting-setup/Copies.svelte'), ['compute', 'safety', 'vps']),
   };
-  $effect(() => (isFurther(step) ? void further[step].load() : undefined));
+  $effect(() => {
+    if (isFurther(step)) void further[step].load();
+  });
 
   const isJudged = $derived(step === 'done' && may('host.read'));
   const readiness = new Polled<Readiness>(() => (isJudged ? '/readiness' : null));
   const gaps = laterWithTexts(() => import('../safety/Gaps.svelte'), ['compute', 'safety']);
   $effect(() => readiness.follow());
-  $effect(() => (isJudged ? void gaps.load() : undefined));
+  $effect(() => {
+    if (isJudged) void gaps.load();
+  });
   const heading = $derived(
     readiness.value === null
       ? words.setup.questions[step]

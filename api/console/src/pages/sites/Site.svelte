@@ -55,9 +55,15 @@
   let addsJob = $state(false);
   const ask = (next: Asked | null) => (asked = next);
 
-  $effect(() => (asked === null ? undefined : void forms.load()));
-  $effect(() => (part === 'replication' ? void jobs.load() : undefined));
-  $effect(() => (part === 'overview' && may('vps.read') ? void tasks.load() : undefined));
+  $effect(() => {
+    if (asked !== null) void forms.load();
+  });
+  $effect(() => {
+    if (part === 'replication') void jobs.load();
+  });
+  $effect(() => {
+    if (part === 'overview' && may('vps.read')) void tasks.load();
+  });
 </script>
 
 <nav class="dim small" aria-label={say.trail}>

@@ -33,8 +33,12 @@
   let adopting = $state(false);
   let growing = $state.raw<Pool | null>(null);
   let repairing = $state.raw<Pool | null>(null);
-  $effect(() => (adding ? void poolForm.load() : undefined));
-  $effect(() => (adopting ? void adoptForm.load() : undefined));
+  $effect(() => {
+    if (adding) void poolForm.load();
+  });
+  $effect(() => {
+    if (adopting) void adoptForm.load();
+  });
 
   /** Only a pool in a loop file can be grown here, and the engine service gives each such file this name. */
   const isInFile = ({ location }: Pool) => location.endsWith('/pool.img');
@@ -57,9 +61,13 @@
   }
 
   const growForm = new Later(() => import('./GrowForm.svelte'));
-  $effect(() => (growing !== null ? void growForm.load() : undefined));
+  $effect(() => {
+    if (growing !== null) void growForm.load();
+  });
   const disksForm = new Later(() => import('./DisksForm.svelte'));
-  $effect(() => (repairing !== null ? void disksForm.load() : undefined));
+  $effect(() => {
+    if (repairing !== null) void disksForm.load();
+  });
 </script>
 
 <Section

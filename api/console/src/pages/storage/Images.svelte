@@ -41,7 +41,9 @@
   }
 
   const form = new Later(() => import('./ImageForm.svelte'));
-  $effect(() => (open !== null ? void form.load() : undefined));
+  $effect(() => {
+    if (open !== null) void form.load();
+  });
 </script>
 
 <Head title={words.titles.images}>

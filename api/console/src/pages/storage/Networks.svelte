@@ -65,11 +65,17 @@
   }
 
   const addForm = new Later(() => import('./NetworkForm.svelte'));
-  $effect(() => (adding ? void addForm.load() : undefined));
+  $effect(() => {
+    if (adding) void addForm.load();
+  });
   const changeForm = new Later(() => import('./ChangeNetworkForm.svelte'));
-  $effect(() => (editing !== null ? void changeForm.load() : undefined));
+  $effect(() => {
+    if (editing !== null) void changeForm.load();
+  });
   const tunnels = new Later(() => import('./Tunnels.svelte'));
-  $effect(() => (isProvider() && may('host.read') ? void tunnels.load() : undefined));
+  $effect(() => {
+    if (isProvider() && may('host.read')) void tunnels.load();
+  });
 </script>
 
 <Head title={words.titles.networks}>

@@ -20,7 +20,9 @@
   const chosen = $derived(all.find(({ host }) => host.id === route.params.get('host')));
   const pool = $derived(chosen?.pools.find(({ name }) => name === route.params.get('pool'))?.name);
   const holdings = laterWithTexts(() => import('../adoption/Holdings.svelte'), 'adoption');
-  $effect(() => (pool === undefined ? undefined : void holdings.load()));
+  $effect(() => {
+    if (pool !== undefined) void holdings.load();
+  });
 </script>
 
 <Head title={words.titles.storage} />

@@ -18,7 +18,9 @@
   const user = $derived(sessions.me?.user ?? null);
   const seesAll = $derived(may('token.admin'));
 
-  $effect(() => (seesAll ? all.follow() : undefined));
+  $effect(() => {
+    if (seesAll) return all.follow();
+  });
 </script>
 
 <Head title={words.titles.tokens} about={say.about} />

@@ -29,7 +29,9 @@
       target: route.params.get('target') ?? targets[0] ?? null,
     }),
   });
-  $effect(() => (route.path.startsWith('/users/') ? decision.follow() : undefined));
+  $effect(() => {
+    if (route.path.startsWith('/users/')) return decision.follow();
+  });
 </script>
 
 <Section title={say.explain}>

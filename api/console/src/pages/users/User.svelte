@@ -29,7 +29,9 @@
   const time = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
   // The page has the same path as its document, and outlives a change of the path for a moment.
   const found = new Resource<User>(() => route.path);
-  $effect(() => (route.path.startsWith('/users/') ? found.follow() : undefined));
+  $effect(() => {
+    if (route.path.startsWith('/users/')) return found.follow();
+  });
   const mail = new LoginMail();
   $effect(() => mail.follow());
 

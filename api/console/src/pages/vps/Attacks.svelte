@@ -27,7 +27,9 @@
     params: () => ({ q: `to:${address}`, per: 10 }),
     changedBy: (event) => event.kind === 'attack' && event.data.victim === address,
   });
-  $effect(() => (address === null ? undefined : attacks.follow()));
+  $effect(() => {
+    if (address !== null) return attacks.follow();
+  });
 
   const own = $derived(
     Object.entries(vps.rules).map(([rule, mode]): [string, string] => [

@@ -25,7 +25,9 @@
 
   const id = $derived(route.params.get('batch'));
   const progress = laterWithTexts(() => import('./BatchProgress.svelte'), 'errors');
-  $effect(() => (id ? void progress.load() : undefined));
+  $effect(() => {
+    if (id) void progress.load();
+  });
   const page = $derived(route.params.get('page'));
   const shown = $derived(
     (batches.value?.items ?? []).filter(

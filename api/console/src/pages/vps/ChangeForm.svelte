@@ -27,7 +27,9 @@
   const shared = words.compute;
   const sending = new Sending();
   const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
-  $effect(() => (onlyName ? undefined : usage.follow()));
+  $effect(() => {
+    if (!onlyName) return usage.follow();
+  });
 
   const wish = $state(
     untrack(() => ({

@@ -27,7 +27,9 @@
   const sending = new Sending();
   const mayInclude = may('replication.edit') && may('host.read');
   const jobs = new Resource<Page<Job>>(() => '/schedules');
-  $effect(() => (mayInclude ? jobs.follow() : undefined));
+  $effect(() => {
+    if (mayInclude) return jobs.follow();
+  });
 
   const wish = $state(
     untrack(() => ({

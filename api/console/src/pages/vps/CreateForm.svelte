@@ -71,7 +71,9 @@
   const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
   let isUnfolded = $state(false);
-  $effect(() => (isUnfolded ? void later.load() : undefined));
+  $effect(() => {
+    if (isUnfolded) void later.load();
+  });
 
   const template = $derived(
     templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source),

@@ -105,8 +105,12 @@
   $effect(() =>
     part === 'overview' ? void fate.load() : part === 'recovery' ? void safety.load() : undefined,
   );
-  $effect(() => (vps?.unreachable ? void unreachable.load() : undefined));
-  $effect(() => (vps?.task ? void tasks.load() : undefined));
+  $effect(() => {
+    if (vps?.unreachable) void unreachable.load();
+  });
+  $effect(() => {
+    if (vps?.task) void tasks.load();
+  });
   $effect(() => {
     if (part === 'terminal') entered = vps?.id ?? null;
     else if (entered !== typed) entered = null;

@@ -64,7 +64,9 @@
   const deleted = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
   const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
-  $effect(() => (isProvider() || partition ? undefined : void outages.load()));
+  $effect(() => {
+    if (!isProvider() && !partition) void outages.load();
+  });
   $effect(() => {
     if (list !== null && !partition && isProvider()) void tasks.load();
     if (list !== null && !isPlain && !isEmpty) void batches.load();

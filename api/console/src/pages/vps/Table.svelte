@@ -37,7 +37,9 @@
   );
   const hasCustomer = $derived(!isOfCustomer && (sessions.me?.partitions.length ?? 0) > 1);
   $effect(() => selection.see(rows));
-  $effect(() => (picked.length > 0 ? void several.load() : undefined));
+  $effect(() => {
+    if (picked.length > 0) void several.load();
+  });
 </script>
 
 {#snippet pick({ id, name }: Vps)}<Pick {selection} key={id} {keys} {name} />{/snippet}
