@@ -21,7 +21,7 @@ const TEXTS = {
   archives: ['compute', 'archives'],
   attacks: ['attack-log'],
   backups: ['compute', 'jobs', 'backups'],
-  customers: ['vps'],
+  customers: ['servers'],
   endpoints: ['endpoints', 'service'],
   failover: ['compute', 'failover'],
   'hosting-setup': ['compute', 'jobs', 'backups', 'repositories', 'safety'],
@@ -34,7 +34,7 @@ const TEXTS = {
   sites: ['compute', 'jobs', 'sites'],
   storage: ['compute', 'readiness', 'storage'],
   tasks: ['compute', 'tasks'],
-  vps: ['compute', 'vps'],
+  servers: ['compute', 'servers'],
   users: ['access', 'users', 'tokens'],
   ...Object.fromEntries(
     ['audit', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]]),

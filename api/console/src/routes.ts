@@ -98,7 +98,7 @@ const PLACES: readonly Place[] = [
   {
     path: '/servers',
     name: words.titles.servers,
-    load: withWords(['compute', 'vps'], () => import('./pages/vps/Servers.svelte')),
+    load: withWords(['compute', 'servers'], () => import('./pages/servers/Servers.svelte')),
     key: 'v',
     needs: 'vps.read',
   },
@@ -359,7 +359,7 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
   },
   {
     path: /^\/servers\/[^/]+$/,
-    load: withWords(['compute', 'vps'], () => import('./pages/vps/Server.svelte')),
+    load: withWords(['compute', 'servers'], () => import('./pages/servers/Server.svelte')),
     needs: 'vps.read',
   },
   {

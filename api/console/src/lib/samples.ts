@@ -1,6 +1,6 @@
 /** Sample answers of the API for the unit tests. */
 
-import type { Vps } from '../pages/compute/dto';
+import type { Server } from '../pages/compute/dto';
 import type { Affected, Alert, Attack, Block, Host, Phone, Service, Summary } from './dto';
 
 export const NOW = Date.parse('2026-01-02T03:00:00Z');
@@ -134,7 +134,7 @@ export function sampleService(change: Partial<Service> = {}): Service {
 }
 
 /** Only the members that tell how a server is. */
-export function sampleServer(change: Partial<Vps> = {}): Vps {
+export function sampleServer(change: Partial<Server> = {}): Server {
   const nics = [{ addresses: [{ address: '10.1.0.5' }] }];
   const place = {
     partition: 'acme',
@@ -171,7 +171,7 @@ export function sampleServer(change: Partial<Vps> = {}): Vps {
     backup: null,
     safety: { taken_over: null },
     ...change,
-  } as Vps;
+  } as Server;
 }
 
 export function sampleAlert(

@@ -2,7 +2,7 @@
 
 import { words } from '../words';
 import { callsPage, scopeOf } from '../pages/calls/links';
-import type { Vps } from '../pages/compute/dto';
+import type { Server } from '../pages/compute/dto';
 import type { Endpoint, FailingAccount, Partition, Phone, PhoneList, User } from './dto';
 import { visible } from './text';
 
@@ -25,7 +25,7 @@ export const customerFound = ({
 });
 
 /** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
-export function serverFound({ id, name, partition, address, nics }: Vps, wanted: string): Target {
+export function serverFound({ id, name, partition, address, nics }: Server, wanted: string): Target {
   const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
   return {
     name,

@@ -12,7 +12,7 @@ import {
   userFound,
   type Target,
 } from '../lib/search';
-import type { Vps } from '../pages/compute/dto';
+import type { Server } from '../pages/compute/dto';
 import { isProvider, may } from './session.svelte';
 
 /** Of each kind. */
@@ -55,7 +55,7 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
 
   return [
     list(isProvider() && may('vps.read'), '/partitions', customerFound),
-    list<Vps>(may('vps.read'), '/vps', (vps) => serverFound(vps, wanted)),
+    list<Server>(may('vps.read'), '/vps', (server) => serverFound(server, wanted)),
     accounts(),
     list(may('user.read'), '/users', userFound),
     list(may('sip.read'), '/endpoints', systemFound, { external: 'true' }),

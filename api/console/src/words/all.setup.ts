@@ -29,6 +29,6 @@ const PARTS: readonly Part[] = [
   'sites',
   'storage',
   'tasks',
-  'vps',
+  'servers',
 ];
 await loadWords(PARTS);

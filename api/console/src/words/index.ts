@@ -54,7 +54,7 @@ export type Part =
   | 'limits'
   | 'service'
   | 'storage'
-  | 'vps';
+  | 'servers';
 
 const language = currentLanguage();
 

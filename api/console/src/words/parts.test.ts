@@ -46,7 +46,7 @@ const PARTS = {
   service: 'service',
   sites: 'sites',
   storage: 'storage',
-  vps: 'vps',
+  servers: 'servers',
 };
 
 test('each page loads the texts that it reads', () => {

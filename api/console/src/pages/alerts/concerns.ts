@@ -1,7 +1,7 @@
 /** Which alerts concern a server. Pure. */
 
 import type { Alert } from '../../lib/dto';
-import type { Vps } from '../compute/dto';
+import type { Server } from '../compute/dto';
 
 /** The alerts of a host that explain a server's state, or why its phones are unknown. */
 const OF_HOST = ['host-inactive', 'engines-down', 'no-sensor'];
@@ -9,7 +9,7 @@ const OF_HOST = ['host-inactive', 'engines-down', 'no-sensor'];
 const OF_SOME = ['host-stalled', 'uplink-down'];
 
 /** Whether an alert is about this server, or about a trouble of its pool or its host. */
-export function concerns({ kind, subject, host, affected }: Alert, vps: Vps): boolean {
+export function concerns({ kind, subject, host, affected }: Alert, vps: Server): boolean {
   if (subject.type === 'pool') return subject.name === vps.pool && host?.id === vps.host.id;
   if (OF_SOME.includes(kind))
     return subject.id === vps.host.id && affected.some(({ server }) => server.id === vps.id);

@@ -10,32 +10,32 @@
   import { startDownload } from '../guest/save';
 
   const {
-    vps,
+    server,
     point = null,
     onclose,
-  }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
+  }: { server: Point['vps']; point?: Point | null; onclose: () => void } = $props();
 
   const say = words.archives;
 
   /** An export is too large to hold in the page, and too costly to start twice. The host names the file. */
   function download(): void {
     startDownload(
-      api.download(point === null ? `/vps/${vps.id}/export` : `/points/${point.id}/export`, { at: null }),
+      api.download(point === null ? `/vps/${server.id}/export` : `/points/${point.id}/export`, { at: null }),
       '',
     );
-    toasts.say(vps.name, say.downloads(vps.name));
+    toasts.say(server.name, say.downloads(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={words.compute.named(words.compute.export, vps.name)}
+  title={words.compute.named(words.compute.export, server.name)}
   submit={say.download}
   onsubmit={download}
   {onclose}
 >
   <p>
-    {point === null ? say.exportsNow(vps.name) : say.exportsPoint(vps.name, fullTime(point.taken_at))}
+    {point === null ? say.exportsNow(server.name) : say.exportsPoint(server.name, fullTime(point.taken_at))}
     {say.exportMore}
   </p>
   <Remark>{say.notEncrypted}</Remark>

@@ -8,30 +8,30 @@
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { done, mayAct } from '../compute/writes';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   const say = words.calls.dialling;
   const sending = new Sending();
-  const tolls = $derived(vps.tolls);
+  const tolls = $derived(server.tolls);
   const source = $derived(tolls.home_source === null ? '' : ` (${say.sources[tolls.home_source]})`);
   let form = $state<{ country: string; prefixes: string } | null>(null);
 
   function edit(): void {
     sending.problem = null;
-    const country = tolls.home_source === 'server' ? vps.home_country : null;
+    const country = tolls.home_source === 'server' ? server.home_country : null;
     form = { country: country ?? '', prefixes: tolls.trunk_prefixes.join(', ') };
   }
 
   async function save({ country, prefixes }: NonNullable<typeof form>): Promise<void> {
-    await api.write('PATCH', `/vps/${vps.id}`, {
+    await api.write('PATCH', `/vps/${server.id}`, {
       home_country: country.trim(),
       trunk_prefixes: prefixes.split(/[\s,]+/).filter(Boolean),
     });
     form = null;
-    done(vps.name, words.compute.saved(vps.name));
+    done(server.name, words.compute.saved(server.name));
   }
 </script>
 
@@ -42,7 +42,7 @@
   <Facts
     facts={[
       [say.state, tolls.gap === null ? say.stopped : say.gaps[tolls.gap]],
-      [words.calls.home.title, vps.home_country === null ? null : vps.home_country + source],
+      [words.calls.home.title, server.home_country === null ? null : server.home_country + source],
       [say.prefixes, [...tolls.trunk_prefixes, ...tolls.learned_prefixes].join(', ') || null],
       [say.unreadable, tolls.unreadable_calls === 0 ? null : say.atLeast(tolls.unreadable_calls)],
     ]}

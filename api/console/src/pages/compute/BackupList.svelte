@@ -14,16 +14,16 @@
   import Turn, { pageIn } from './Turn.svelte';
 
   const {
-    vps = null,
+    server = null,
     partition = null,
     datasets,
-  }: { vps?: string | null; partition?: string | null; datasets: readonly Dataset[] } = $props();
+  }: { server?: string | null; partition?: string | null; datasets: readonly Dataset[] } = $props();
 
   const PER = 20;
   const say = words.compute;
   const dataset = $derived(route.params.get('dataset'));
   const backups = new Polled<Page<Point>>(
-    () => `/backups${api.query({ dataset, vps, partition, per: PER, page: pageIn('page') })}`,
+    () => `/backups${api.query({ dataset, vps: server, partition, per: PER, page: pageIn('page') })}`,
   );
   $effect(() => backups.follow());
 
@@ -41,7 +41,7 @@
 </script>
 
 <Section
-  title={vps === null && partition === null ? say.kept : words.titles.backups}
+  title={server === null && partition === null ? say.kept : words.titles.backups}
   about={backups.value?.total ? say.backups(backups.value.total) : ''}
 >
   {#snippet actions()}
@@ -56,7 +56,7 @@
   {#if backups.value?.total === 0}
     <Nothing text={dataset === null ? say.noBackups : say.noBackupsIn(dataset)} more={say.noBackupsMore} />
   {:else if backups.value !== null}
-    <Points points={backups.value.items} label={words.titles.backups} isMixed={vps === null} />
+    <Points points={backups.value.items} label={words.titles.backups} isMixed={server === null} />
     <Turn name="page" total={backups.value.total} per={PER} />
   {/if}
 </Section>

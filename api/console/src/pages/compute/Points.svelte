@@ -51,22 +51,22 @@
     return downloadForm.load();
   }
 
-  async function check({ id, vps }: Point): Promise<void> {
-    const started = await attempt(vps.name, () => api.write<Started>('POST', `/points/${id}/check`));
-    if (started !== null) began(vps.name, 'drill', started);
+  async function check({ id, vps: server }: Point): Promise<void> {
+    const started = await attempt(server.name, () => api.write<Started>('POST', `/points/${id}/check`));
+    if (started !== null) began(server.name, 'drill', started);
   }
 
-  async function remove({ id, vps, taken_at: at }: Point): Promise<void> {
+  async function remove({ id, vps: server, taken_at: at }: Point): Promise<void> {
     if (
       !(await questions.ask({
-        title: say.removeCopy(vps.name),
+        title: say.removeCopy(server.name),
         text: say.removeCopyMore(fullTime(at)),
         yes: say.remove,
-        typed: vps.name,
+        typed: server.name,
       }))
     )
       return;
-    await act(vps.name, say.copyRemoved, () => api.write('DELETE', `/points/${id}`));
+    await act(server.name, say.copyRemoved, () => api.write('DELETE', `/points/${id}`));
   }
 
   const restoreForm = laterWithTexts(() => import('./RestoreForm.svelte'));
@@ -178,12 +178,12 @@
     onclose={() => (restoring = null)}
   />{/if}
 {#if downloading !== null && downloadForm.Component !== null}<downloadForm.Component
-    vps={downloading.vps}
+    server={downloading.vps}
     point={downloading}
     onclose={() => (downloading = null)}
   />{/if}
 {#if exporting !== null && exportForm.Component !== null}<exportForm.Component
-    vps={exporting.vps}
+    server={exporting.vps}
     point={exporting}
     onclose={() => (exporting = null)}
   />{/if}

@@ -20,11 +20,11 @@
   import { act, mayAct } from './writes';
 
   /** With a `filter` it fills a page, which has the heading. */
-  const { vps = null, per, filter }: { vps?: string | null; per: number; filter?: api.Params } = $props();
+  const { server = null, per, filter }: { server?: string | null; per: number; filter?: api.Params } = $props();
 
   const say = words.compute;
   const tasks = new Polled<Page<Task>>(
-    () => `/vps-tasks${api.query({ ...filter, vps, per, page: pageIn('tasks') })}`,
+    () => `/vps-tasks${api.query({ ...filter, vps: server, per, page: pageIn('tasks') })}`,
     {
       isBusy: ({ items }) => items.some((task) => task.state === 'running' || task.cleaning_up),
     },
@@ -69,7 +69,7 @@
             <th scope="row" class="wide">
               {kindOf(task)}
               <strong>
-                {#if vps === null && task.vps && task.kind !== 'delete'}<a href="/servers/{task.vps.id}">
+                {#if server === null && task.vps && task.kind !== 'delete'}<a href="/servers/{task.vps.id}">
                     {task.vps.name}
                   </a>{:else}{subjectOf(task)}{/if}
               </strong>

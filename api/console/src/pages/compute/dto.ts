@@ -4,18 +4,18 @@ import type { components } from '$openapi';
 
 type Schemas = components['schemas'];
 
-export type Vps = Schemas['Vps'];
-export type VpsWithUsage = Schemas['VpsWithUsage'];
-export type VpsList = Schemas['VpsList'];
-export type VpsName = Pick<Vps, 'id' | 'name'>;
+export type Server = Schemas['Vps'];
+export type ServerWithUsage = Schemas['VpsWithUsage'];
+export type ServerList = Schemas['VpsList'];
+export type ServerName = Pick<Server, 'id' | 'name'>;
 export type Batch = Schemas['Batch'];
 export type UpdateOutput = Schemas['UpdateOutput'];
-export type DeletedVps = Schemas['DeletedVps'];
+export type DeletedServer = Schemas['DeletedVps'];
 export type RemovedCustomer = Schemas['RemovedPartition'];
 export type CustomerList = Schemas['PartitionList'];
 export type Nic = Schemas['VpsNic'];
 export type Filtered = Schemas['FilteredPackets'];
-export type VpsAddress = Schemas['VpsAddress'];
+export type ServerAddress = Schemas['VpsAddress'];
 export type Ports = Schemas['VpsPorts'];
 export type PortRule = Schemas['VpsPortRule'];
 export type PortVisitors = Schemas['PortVisitors'];

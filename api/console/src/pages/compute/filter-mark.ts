@@ -1,14 +1,14 @@
 /** What the list of servers says of a server's address filter. Pure. */
 
 import { words } from '../../words';
-import type { Vps } from './dto';
+import type { Server } from './dto';
 
 /** A server without a card sends nothing, so its filter does not matter. */
-const isOnlyObserved = ({ address_filter: filter, nics }: Vps): boolean =>
+const isOnlyObserved = ({ address_filter: filter, nics }: Server): boolean =>
   filter === 'observe' && nics.length > 0;
 
 /** Empty if the filter needs nothing. */
-export function filterMark(vps: Vps): string {
+export function filterMark(server: Server): string {
   const { filtered, observed } = words.compute.filterMarks;
-  return [vps.filtered.length > 0 && filtered, isOnlyObserved(vps) && observed].filter(Boolean).join(' · ');
+  return [server.filtered.length > 0 && filtered, isOnlyObserved(server) && observed].filter(Boolean).join(' · ');
 }

@@ -1,7 +1,7 @@
 /** What a host can run and what it lacks, in the console's words. Pure. */
 
 import { words } from '../../words';
-import type { HostStorage, Lack, Templates, Vps } from './dto';
+import type { HostStorage, Lack, Templates, Server } from './dto';
 import { worded, type Reason } from './reason';
 
 /** A pool is added in a form, so this lack needs no command. */
@@ -37,7 +37,7 @@ export const aboutTemplate = (template: Templates['items'][number] | undefined):
   (template && (words.readiness.templates[template.name] ?? template.about)) ?? '';
 
 /** The pools of a host that can hold a server of this engine now. */
-export const poolsFor = ({ pools }: Pick<HostStorage, 'pools'>, engine: Vps['engine']) =>
+export const poolsFor = ({ pools }: Pick<HostStorage, 'pools'>, engine: Server['engine']) =>
   pools.filter(
     ({ kind, missing }) => missing === null && (kind === 'rbd' || (kind === 'qcow2') === (engine === 'qemu')),
   );
@@ -45,7 +45,7 @@ export const poolsFor = ({ pools }: Pick<HostStorage, 'pools'>, engine: Vps['eng
 /** Whether a host answers, and has the engine and a pool for it. */
 export function canRun(
   row: Pick<HostStorage, 'active' | 'engines' | 'pools'>,
-  engine: Vps['engine'],
+  engine: Server['engine'],
 ): boolean {
   return (
     row.active &&
@@ -57,26 +57,26 @@ export function canRun(
 /** Whether a server can move to a host: its data can only be received by a pool of the same kind. */
 export function canReceive(
   target: HostStorage,
-  vps: Pick<Vps, 'engine' | 'pool' | 'allow_emulation'>,
+  server: Pick<Server, 'engine' | 'pool' | 'allow_emulation'>,
   source: HostStorage | undefined,
 ): boolean {
-  const kind = source?.pools.find(({ name }) => name === vps.pool)?.kind;
-  const hasHardware = vps.engine === 'lxc' || vps.allow_emulation || target.virtualization === 'active';
+  const kind = source?.pools.find(({ name }) => name === server.pool)?.kind;
+  const hasHardware = server.engine === 'lxc' || server.allow_emulation || target.virtualization === 'active';
   return (
     hasHardware &&
-    canRun(target, vps.engine) &&
-    poolsFor(target, vps.engine).some((pool) => pool.kind === (kind ?? pool.kind))
+    canRun(target, server.engine) &&
+    poolsFor(target, server.engine).some((pool) => pool.kind === (kind ?? pool.kind))
   );
 }
 
 /** Whether another host has a server's pool, or a recovery point of it. */
-export const canBeTakenOver = ({ recovery, shared_with }: Pick<Vps, 'recovery' | 'shared_with'>): boolean =>
+export const canBeTakenOver = ({ recovery, shared_with }: Pick<Server, 'recovery' | 'shared_with'>): boolean =>
   Boolean(shared_with ? shared_with.length : recovery?.host);
 
 /** The other pools of a host that take a server's snapshots. A shared pool takes all but those of ZFS. */
-export function poolsToMoveTo(target: HostStorage, vps: Vps, source: HostStorage | undefined): string[] {
-  const isZfs = source?.pools.some(({ name, kind }) => name === vps.pool && kind === 'zfs');
-  return poolsFor(target, vps.engine)
-    .filter(({ name, kind }) => (kind === 'zfs') === isZfs && (target !== source || name !== vps.pool))
+export function poolsToMoveTo(target: HostStorage, server: Server, source: HostStorage | undefined): string[] {
+  const isZfs = source?.pools.some(({ name, kind }) => name === server.pool && kind === 'zfs');
+  return poolsFor(target, server.engine)
+    .filter(({ name, kind }) => (kind === 'zfs') === isZfs && (target !== source || name !== server.pool))
     .map(({ name }) => name);
 }

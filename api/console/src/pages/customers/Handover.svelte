@@ -6,7 +6,7 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
-  import type { PartitionAdded, VpsWithUsage } from '../compute/dto';
+  import type { PartitionAdded, ServerWithUsage } from '../compute/dto';
   import { worded } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
@@ -17,16 +17,16 @@
   const say = words.partitions;
   const { name, admin, server: created, jobs, notes } = $derived(added);
   // The host has chosen the address, and the first copy ends while this is open.
-  const server = new Polled<VpsWithUsage>(() => (created?.vps ? `/vps/${created.vps}` : null), {
+  const polledServer = new Polled<ServerWithUsage>(() => (created?.vps ? `/vps/${created.vps}` : null), {
     idleMs: 2000,
   });
-  $effect(() => server.follow());
+  $effect(() => polledServer.follow());
 
   const lines = $derived([
     ...(admin?.link ? [say.linkFor(visible(admin.email)), location.origin + admin.link, ''] : []),
-    ...(server.value === null ? [] : [words.vps.sipServer(server.value.address ?? server.value.name)]),
-    ...(created?.accounts ?? []).map(({ number, password }) => words.vps.account(number, password)),
-    ...(created?.echo_number ? [words.vps.echoNumber(created.echo_number)] : []),
+    ...(polledServer.value === null ? [] : [words.servers.sipServer(polledServer.value.address ?? polledServer.value.name)]),
+    ...(created?.accounts ?? []).map(({ number, password }) => words.servers.account(number, password)),
+    ...(created?.echo_number ? [words.servers.echoNumber(created.echo_number)] : []),
   ]);
 
   function noteOf(note: string, place: number) {
@@ -43,6 +43,6 @@
 <ShownOnce title={say.handOver(name)} secret={lines.join('\n').trim()} onclose={close}>
   {#if admin !== null}<p>{admin.mailed ? say.linkMailed : say.linkNotMailed}</p>{/if}
   {#if jobs.length > 0}<p>{say.copiedBy(jobs.join(', '))}</p>{/if}
-  {#if server.value !== null}<Fate vps={server.value} withCause />{/if}
+  {#if polledServer.value !== null}<Fate server={polledServer.value} withCause />{/if}
   {#each notes as note, place (note)}<Remark><Reason {...noteOf(note, place)} /></Remark>{/each}
 </ShownOnce>

@@ -18,7 +18,7 @@
   import { began, done } from '../compute/writes';
   import { summary } from '../safety/settings';
   import Handover from './Handover.svelte';
-  import { readCpus } from '../vps/cpus';
+  import { readCpus } from '../servers/cpus';
   import { AMOUNTS, isSize, readQuota, type TypedQuotas } from '../partitions/quotas';
 
   const { onclose }: { onclose: () => void } = $props();
@@ -115,7 +115,7 @@
   <DialogForm
     title={say.add}
     submit={shared.add}
-    refused={template && lack ? words.vps.notReady : null}
+    refused={template && lack ? words.servers.notReady : null}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={send}
@@ -180,7 +180,7 @@
         <Check label={say.withJobs} bind:checked={wish.jobs} />
         <p class="dim small hint">{jobsHint}</p>
       </div>
-      {#if lack}<Missing {lack} about={words.vps.notReady} />{/if}
+      {#if lack}<Missing {lack} about={words.servers.notReady} />{/if}
     {/if}
     <details bind:open={isUnfolded}>
       <summary>{say.quotas}</summary>

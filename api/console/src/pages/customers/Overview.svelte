@@ -16,7 +16,7 @@
   const phones = $derived(polledPhones(() => (showsPast() ? null : '/phones'), { partition }));
   $effect(() => phones.follow());
 
-  const servers = new Later(() => import('../vps/Servers.svelte'));
+  const servers = new Later(() => import('../servers/Servers.svelte'));
   const list = new Later(() => import('../service/Phones.svelte'));
   const attacks = new Later(() => import('../protection/Attacks.svelte'));
   const backups = new Later(() => import('../compute/BackupList.svelte'));
@@ -30,12 +30,12 @@
 </Section>
 {#if outages.Component !== null && !showsPast()}<outages.Component {partition} isLastDay />{/if}
 {#if !showsPast()}
-  <Section title={words.vps.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
+  <Section title={words.servers.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading of={phones} />
     {#if phones.value?.total === 0}<Nothing text={phones.value.complete ? say.noPhones : say.phonesUnknown} />
     {:else if phones.value !== null && list.Component !== null}<list.Component
         phones={phones.value.items}
-        label={words.vps.phones}
+        label={words.servers.phones}
       />{/if}
   </Section>
 {/if}

@@ -9,11 +9,11 @@
   import Act from '../../components/Act.svelte';
   import Section from '../../components/Section.svelte';
   import When from '../../components/When.svelte';
-  import type { DeletedVps, RemovedCustomer } from '../compute/dto';
+  import type { DeletedServer, RemovedCustomer } from '../compute/dto';
   import { act, mayAct } from '../compute/writes';
   import UndeleteForm from './UndeleteForm.svelte';
 
-  type Kept = DeletedVps | RemovedCustomer;
+  type Kept = DeletedServer | RemovedCustomer;
 
   const { kind, partition }: { kind: 'servers' | 'customers'; partition?: string | undefined } = $props();
 

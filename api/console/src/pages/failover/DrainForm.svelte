@@ -9,7 +9,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { deadlineOf, DEFAULT_DEADLINE } from '../compute/spans';
   import { done } from '../compute/writes';
   import Warnings from './Warnings.svelte';
@@ -18,19 +18,19 @@
     host,
     verb,
     onclose,
-  }: { host: Vps['host']; verb: 'drain' | 'drainAgain' | 'undrain'; onclose: () => void } = $props();
+  }: { host: Server['host']; verb: 'drain' | 'drainAgain' | 'undrain'; onclose: () => void } = $props();
 
   const say = words.failover;
   const shared = words.compute;
   const sending = new Sending();
-  const all = new Polled<Vps[]>(() => '/vps', {
+  const all = new Polled<Server[]>(() => '/vps', {
     fetch: (path, signal) =>
-      getAllBy<Vps>(({ id }) => id, path, signal, { host: verb === 'undrain' ? null : host.id }),
+      getAllBy<Server>(({ id }) => id, path, signal, { host: verb === 'undrain' ? null : host.id }),
   });
   $effect(() => all.follow());
   let deadline = $state(DEFAULT_DEADLINE);
   const moving = $derived(
-    (all.value ?? []).filter((vps) => (verb === 'undrain' ? vps.former_host : vps.host)?.id === host.id),
+    (all.value ?? []).filter((server) => (verb === 'undrain' ? server.former_host : server.host)?.id === host.id),
   );
   /** Nobody is to confirm before the warnings show. */
   const isLoading = $derived(all.value === null && all.problem === null);

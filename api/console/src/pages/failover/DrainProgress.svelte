@@ -17,9 +17,9 @@
   <span role="status">{say.moved(done, drain.length)}</span>
 </div>
 <ul aria-label={label}>
-  {#each drain as { vps, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (vps)}
+  {#each drain as { vps: server, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (server)}
     <li>
-      <a href="/servers/{vps}">{name}</a>
+      <a href="/servers/{server}">{name}</a>
       <div>
         <span data-state={state}>{say.states[state]}</span>
         <span class="dim">

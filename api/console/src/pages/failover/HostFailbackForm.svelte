@@ -6,17 +6,17 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import Loading from '../../components/Loading.svelte';
-  import type { HostTasks, Vps } from '../compute/dto';
+  import type { HostTasks, Server } from '../compute/dto';
   import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
   import Warnings from './Warnings.svelte';
   import WholeHostForm from './WholeHostForm.svelte';
 
-  const { host, count, onclose }: { host: Vps['host']; count: number; onclose: () => void } = $props();
+  const { host, count, onclose }: { host: Server['host']; count: number; onclose: () => void } = $props();
 
   const say = words.failover;
   const sending = new Sending();
-  const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
+  const all = new Polled<Server[]>(() => '/vps', { fetch: getAll });
   $effect(() => all.follow());
   /** The servers work where they are, so there is no hurry that is worth a call. */
   let deadline = $state<string | null>(DEFAULT_DEADLINE);
@@ -34,6 +34,6 @@
 >
   <p>{say.failBackMore(count)}</p>
   <Loading of={all} />
-  <Warnings servers={(all.value ?? []).filter((vps) => vps.former_host?.id === host.id)} />
+  <Warnings servers={(all.value ?? []).filter((server) => server.former_host?.id === host.id)} />
   <WhenIdle {sending} bind:deadline />
 </WholeHostForm>

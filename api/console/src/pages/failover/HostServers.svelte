@@ -48,8 +48,8 @@
         {#if draining}{here + dependents.length > 0 ? say.draining : say.drained}{/if}
         {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
-      {#each draining ? dependents : [] as { vps, name, code, address } (vps)}
-        <p><a href="/servers/{vps}/network">{name}</a> {say.depends[code](address)}</p>
+      {#each draining ? dependents : [] as { vps: server, name, code, address } (server)}
+        <p><a href="/servers/{server}/network">{name}</a> {say.depends[code](address)}</p>
       {/each}
       {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>
       {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>

@@ -3,10 +3,10 @@
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
   import Act from '../../components/Act.svelte';
-  import type { HostServers, Vps } from '../compute/dto';
+  import type { HostServers, Server } from '../compute/dto';
   import HostTakeoverForm from './HostTakeoverForm.svelte';
 
-  const { host }: { host: Vps['host'] } = $props();
+  const { host }: { host: Server['host'] } = $props();
 
   const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`);
   $effect(() => own.follow());

@@ -6,7 +6,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import Loading from '../../components/Loading.svelte';
-  import type { HostTasks, Vps } from '../compute/dto';
+  import type { HostTasks, Server } from '../compute/dto';
   import { canBeTakenOver } from '../compute/readiness';
   import { refuse } from '../compute/fields';
   import TakeoverFields, { newWish } from './TakeoverFields.svelte';
@@ -14,12 +14,12 @@
   import Warnings from './Warnings.svelte';
   import WholeHostForm from './WholeHostForm.svelte';
 
-  const { host, onclose }: { host: Vps['host']; onclose: () => void } = $props();
+  const { host, onclose }: { host: Server['host']; onclose: () => void } = $props();
 
   const say = words.failover;
   const sending = new Sending();
-  const all = new Polled<Vps[]>(() => '/vps', {
-    fetch: (path, signal) => getAllBy<Vps>(({ id }) => id, path, signal, { host: host.id }),
+  const all = new Polled<Server[]>(() => '/vps', {
+    fetch: (path, signal) => getAllBy<Server>(({ id }) => id, path, signal, { host: host.id }),
   });
   $effect(() => all.follow());
 
@@ -47,7 +47,7 @@
 >
   <Loading of={all} />
   {#if able.length > 0}
-    <Targets servers={on} off={servers.filter((vps) => !on.includes(vps))} />
+    <Targets servers={on} off={servers.filter((server) => !on.includes(server))} />
     <Warnings servers={able} />
     <TakeoverFields servers={able} word={host.name} {sending} bind:wish />
   {:else if all.value !== null}

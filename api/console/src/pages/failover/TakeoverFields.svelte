@@ -9,7 +9,7 @@
   import { may } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import Wait from './Wait.svelte';
 
@@ -19,7 +19,7 @@
     word,
     sending,
     wish = $bindable(),
-  }: { servers: readonly Vps[]; word: string; sending: Sending; wish: ReturnType<typeof newWish> } = $props();
+  }: { servers: readonly Server[]; word: string; sending: Sending; wish: ReturnType<typeof newWish> } = $props();
 
   const say = words.failover;
   const sources = $derived([...new Map(servers.map(({ host }) => [host.id, host])).values()]);
@@ -27,7 +27,7 @@
 
 {#each sources as host (host.id)}<Wait
     {host}
-    servers={servers.filter((vps) => vps.host.id === host.id)}
+    servers={servers.filter((server) => server.host.id === host.id)}
   />{/each}
 <p class="dim">{say.macKept}</p>
 <Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={wish.reason} />

@@ -6,10 +6,10 @@
   import { fullTime } from '../../lib/format';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
-  import type { Point, Started, Vps } from '../compute/dto';
+  import type { Point, Started, Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import { began } from '../compute/writes';
-  import { forEach } from '../vps/several';
+  import { forEach } from '../servers/several';
   import TakeoverFields, { newWish } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
   import Warnings from './Warnings.svelte';
@@ -19,7 +19,7 @@
     servers,
     point,
     onclose,
-  }: { servers: readonly Vps[]; point: Point | undefined; onclose: () => void } = $props();
+  }: { servers: readonly Server[]; point: Point | undefined; onclose: () => void } = $props();
 
   const say = words.failover;
   const sending = new Sending();
@@ -28,17 +28,17 @@
   let wish = $state(newWish());
 
   /** In a shared pool, the cluster chooses the host. */
-  const pointOf = (vps: Vps | undefined) => point ?? (vps?.shared_with ? null : vps?.recovery);
+  const pointOf = (server: Server | undefined) => point ?? (server?.shared_with ? null : server?.recovery);
   const only = $derived.by(() => {
-    const [vps] = servers;
-    const { host, taken_at: at } = pointOf(vps) ?? {};
-    return servers.length === 1 && vps && host && at ? { vps, host, at } : undefined;
+    const [server] = servers;
+    const { host, taken_at: at } = pointOf(server) ?? {};
+    return servers.length === 1 && server && host && at ? { vps: server, host, at } : undefined;
   });
   const word = $derived(only?.vps.name ?? [...new Set(servers.map(({ host }) => host.name))].join(' '));
 
-  function takeOver(vps: Vps): Promise<Started> {
-    const to = pointOf(vps)?.host?.id;
-    return api.write<Started>('POST', `/vps/${vps.id}/takeover`, {
+  function takeOver(server: Server): Promise<Started> {
+    const to = pointOf(server)?.host?.id;
+    return api.write<Started>('POST', `/vps/${server.id}/takeover`, {
       to,
       point: point?.id,
       source_is_off: wish.isOff,
@@ -61,7 +61,7 @@
 </script>
 
 <DialogForm
-  title={only ? say.takeOverOn(only.vps.name, only.host.name) : words.vps.several.takeOver(left.length)}
+  title={only ? say.takeOverOn(only.vps.name, only.host.name) : words.servers.several.takeOver(left.length)}
   submit={say.takeOver}
   busy={sending.busy}
   problem={sending.message}

@@ -3,20 +3,20 @@
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
 
   /** `off`: those that stay since they are switched off. */
-  const { servers, off = [] }: { servers: readonly Vps[]; off?: readonly Vps[] } = $props();
+  const { servers, off = [] }: { servers: readonly Server[]; off?: readonly Server[] } = $props();
 
   const say = words.failover;
 </script>
 
-{#if servers.some((vps) => !vps.shared_with)}<p>{say.takeOverSeveralMore}</p>{/if}
+{#if servers.some((server) => !server.shared_with)}<p>{say.takeOverSeveralMore}</p>{/if}
 <ul>
   {#each servers as { id, name, recovery, shared_with } (id)}
     <li>
       <strong>{name}</strong>
-      {#if shared_with?.length}{words.vps.shared
+      {#if shared_with?.length}{words.servers.shared
           .goesOn}{:else if recovery?.host && recovery.taken_at}{say.goesOn(
           recovery.host.name,
           shortTime(recovery.taken_at, clock.now),

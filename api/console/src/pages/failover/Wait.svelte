@@ -3,11 +3,11 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
-  import type { HostServers, Vps } from '../compute/dto';
+  import type { HostServers, Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { waitOf } from './wait';
 
-  const { host, servers }: { host: Vps['host']; servers: readonly Vps[] } = $props();
+  const { host, servers }: { host: Server['host']; servers: readonly Server[] } = $props();
 
   const source = new Polled<HostServers>(() => (may('host.read') ? `/hosts/${host.id}/servers` : null));
   $effect(() => source.follow());

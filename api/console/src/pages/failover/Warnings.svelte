@@ -1,11 +1,11 @@
 <!-- What servers would lose on another host. -->
 <script lang="ts">
   import { words } from '../../words';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { warningsOf } from './warnings';
 
-  const { servers }: { servers: readonly Vps[] } = $props();
+  const { servers }: { servers: readonly Server[] } = $props();
 
   const MAX_NAMES = 8;
 </script>

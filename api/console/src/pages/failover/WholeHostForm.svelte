@@ -51,8 +51,8 @@
   <Dialog {title} {onclose}>
     <p>{say.begun(answer.tasks.length)} {say.skipped(answer.skipped.length)}</p>
     <ul>
-      {#each answer.skipped as { vps, name, ...failure } (vps)}<li>
-          <a href="/servers/{vps}"><strong>{name}</strong></a>
+      {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
+          <a href="/servers/{server}"><strong>{name}</strong></a>
           <Reason {...reasonOf(failure)} />
         </li>{/each}
     </ul>

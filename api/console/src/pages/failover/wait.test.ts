@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { NOW, sampleServer } from '../../lib/samples';
-import type { HostServers, Vps } from '../compute/dto';
+import type { HostServers, Server } from '../compute/dto';
 import { waitOf } from './wait';
 
 const lost = sampleServer({ state: 'unknown', grace_seconds: 60 });
-const wait = (change: Partial<HostServers['lease']>, vps: Vps = lost) =>
+const wait = (change: Partial<HostServers['lease']>, server: Server = lost) =>
   waitOf(
     'host1',
-    [vps],
+    [server],
     { seconds: 15, unplugs: true, state: 'running', long_lease_until: null, ...change },
     NOW,
   ).text;
@@ -36,7 +36,7 @@ test('without a lease the takeover must be forced, and unknown terms give no fig
   expect([wait({ seconds: 0 }), wait({}, { ...lost, failover })]).toEqual(
     Array(2).fill(expect.stringContaining('force the takeover')),
   );
-  const manual: Vps = { ...lost, safety: { ...lost.safety, taken_over: 'manual' } };
+  const manual: Server = { ...lost, safety: { ...lost.safety, taken_over: 'manual' } };
   expect(wait({}, manual)).toContain('force the takeover');
   expect(waitOf('host1', [lost], null, NOW).text).toBe(
     'If host1 does not answer, the takeover waits until its lease has ended.',

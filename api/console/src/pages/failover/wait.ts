@@ -3,7 +3,7 @@
 import { words } from '../../words';
 import { duration, instant } from '../../lib/countdown';
 import { shortTime } from '../../lib/format';
-import type { HostServers, Vps } from '../compute/dto';
+import type { HostServers, Server } from '../compute/dto';
 
 /** What a takeover waits beyond a lease, as in `projections/src/decide/compute/failover/leases.rs`. */
 const UNPLUG_MARGIN_SECONDS = 2;
@@ -15,13 +15,13 @@ export interface Wait {
   isWarning: boolean;
 }
 
-const hasNoLease = ({ failover, safety }: Vps) =>
+const hasNoLease = ({ failover, safety }: Server) =>
   failover ? failover.reason === 'no_lease' : safety.taken_over === 'manual';
 
 /** `servers` are of one host. `lease` is null if that host's terms are unknown. */
 export function waitOf(
   host: string,
-  servers: readonly Vps[],
+  servers: readonly Server[],
   lease: HostServers['lease'] | null,
   now: number,
 ): Wait {
@@ -45,6 +45,6 @@ export function waitOf(
     return { text: say.long(host, shortTime(until, now), duration(instant(until) - now)), isWarning: true };
   if (lease.unplugs)
     return plain(say.unplugs(host, duration((lease.seconds + UNPLUG_MARGIN_SECONDS) * 1000)));
-  const grace = Math.max(0, ...servers.map((vps) => vps.grace_seconds));
+  const grace = Math.max(0, ...servers.map((server) => server.grace_seconds));
   return plain(say.stops(host, duration((lease.seconds + grace + STOP_MARGIN_SECONDS) * 1000)));
 }

@@ -2,7 +2,7 @@
 
 import { words } from '../../words';
 import { escapeInvisible } from '../../lib/text';
-import type { Vps } from '../compute/dto';
+import type { Server } from '../compute/dto';
 
 export interface Warning {
   text: string;
@@ -11,7 +11,7 @@ export interface Warning {
 }
 
 /** Each warning once, with its servers; mere notes come last. An unknown code has the host's words. */
-export function warningsOf(servers: readonly Vps[]): Warning[] {
+export function warningsOf(servers: readonly Server[]): Warning[] {
   const texts: Record<string, ((network: string) => string) | undefined> = words.failover.warnings;
   const found = new Map<string, Warning>();
   for (const { name, move_warnings: warnings } of servers) {

@@ -12,10 +12,10 @@
   import { save } from './save';
 
   const {
-    vps,
+    server,
     point = null,
     onclose,
-  }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
+  }: { server: Point['vps']; point?: Point | null; onclose: () => void } = $props();
 
   const say = words.guest;
   const sending = new Sending();
@@ -28,7 +28,7 @@
     const path = typed.trim();
     if (!path.startsWith('/')) refuse('path', say.notPath(path));
     return save(
-      `/vps/${vps.id}/files`,
+      `/vps/${server.id}/files`,
       { path, from: point?.id, archive: isArchive ? 'true' : null },
       savedName(path, isArchive),
       request.signal,
@@ -41,7 +41,7 @@
 </script>
 
 <DialogForm
-  title={say.downloadFrom(vps.name)}
+  title={say.downloadFrom(server.name)}
   submit={sending.busy ? say.downloading : say.download}
   busy={sending.busy}
   problem={sending.message}

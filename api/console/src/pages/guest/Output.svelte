@@ -7,18 +7,18 @@
   import { sentence } from '../../lib/text';
   import Act from '../../components/Act.svelte';
   import Message from '../../components/Message.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { keepEnd, plainText } from './output';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   /** New output is drawn at most this often. */
   const DRAW_MS = 250;
   /** A reader who has scrolled further up than this is not moved to new output. */
   const NEAR_END_PX = 24;
   const say = words.guest;
-  const path = $derived(`/vps/${vps.id}/logs`);
+  const path = $derived(`/vps/${server.id}/logs`);
   let shown = $state('');
   /** Why no more output arrives; null while the stream is open. */
   let ending = $state<string | null>(null);
@@ -65,7 +65,7 @@
 <div class="filters">
   <p role="status" class:dim={ending === null}><Message text={ending ?? say.following} /></p>
   {#if ending !== null}<Act kind="small" onclick={() => void follow()}>{say.reconnect}</Act>{/if}
-  <a class="button small" href={api.download(path, { at: null })} download="{vps.name}.log">
+  <a class="button small" href={api.download(path, { at: null })} download="{server.name}.log">
     {say.downloadOutput}
   </a>
 </div>
@@ -76,7 +76,7 @@
   <pre
     class="mono"
     role="region"
-    aria-label={words.vps.parts.output}
+    aria-label={words.servers.parts.output}
     tabindex="0"
     bind:this={box}>{shown}</pre>
 {/if}

@@ -5,18 +5,18 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { done } from '../compute/writes';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const say = words.guest.password;
   const sending = new Sending();
   let password = $state('');
 
   async function request(): Promise<void> {
-    await api.write('PUT', `/vps/${vps.id}/root-password`, { root_password: password });
-    done(vps.name, say.done(vps.name));
+    await api.write('PUT', `/vps/${server.id}/root-password`, { root_password: password });
+    done(server.name, say.done(server.name));
   }
 
   async function send(): Promise<void> {
@@ -25,19 +25,19 @@
 </script>
 
 <DialogForm
-  title={say.title(vps.name)}
+  title={say.title(server.name)}
   submit={say.set}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  {#if vps.engine === 'qemu'}<p>{words.guest.needsAgent}</p>{/if}
+  {#if server.engine === 'qemu'}<p>{words.guest.needsAgent}</p>{/if}
   <Field
     name="root_password"
     type="password"
     autocomplete="new-password"
-    label={words.vps.password}
+    label={words.servers.password}
     {sending}
     bind:value={password}
   />

@@ -6,9 +6,9 @@
   import { socketUrl } from '../../lib/api';
   import { sentence } from '../../lib/text';
   import Act from '../../components/Act.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   const say = words.guest;
   let frame = $state<HTMLElement>();
@@ -20,17 +20,17 @@
   const hasEnded = $derived(session === 'refused' || session === 'cut');
   const status = $derived(
     session === 'idle' || session === 'open'
-      ? say.screen[session](vps.name)
+      ? say.screen[session](server.name)
       : reason
         ? sentence(reason)
-        : say.session[session](vps.name),
+        : say.session[session](server.name),
   );
 
   function connect(): void {
     if (frame === undefined) return;
     session = 'connecting';
     reason = '';
-    const socket = new WebSocket(socketUrl(`/vps/${vps.id}/screen`));
+    const socket = new WebSocket(socketUrl(`/vps/${server.id}/screen`));
     socket.addEventListener('close', (closed) => {
       session = session === 'open' ? 'cut' : 'refused';
       reason = closed.reason;
@@ -52,15 +52,15 @@
 
   // Only the first connection starts by itself: each one stands in the audit log.
   $effect(() => {
-    if (vps.booted && frame !== undefined && session === 'idle') untrack(connect);
+    if (server.booted && frame !== undefined && session === 'idle') untrack(connect);
   });
   $effect(() => () => screen?.disconnect());
 </script>
 
-<section aria-label={words.vps.parts.screen}>
+<section aria-label={words.servers.parts.screen}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{status}</p>
-    {#if hasEnded}<Act kind="small" refused={vps.booted ? null : words.vps.notRunning} onclick={connect}>
+    {#if hasEnded}<Act kind="small" refused={server.booted ? null : words.servers.notRunning} onclick={connect}>
         {say.reconnect}
       </Act>{/if}
     {#if session === 'open'}

@@ -5,10 +5,10 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Started, Vps } from '../compute/dto';
+  import type { Started, Server } from '../compute/dto';
   import { began } from '../compute/writes';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const say = words.guest;
   const sending = new Sending();
@@ -16,16 +16,16 @@
 
   async function send(): Promise<void> {
     const started = await sending.run(() =>
-      api.write<Started>('POST', `/vps/${vps.id}/snapshots`, { label: label.trim() }),
+      api.write<Started>('POST', `/vps/${server.id}/snapshots`, { label: label.trim() }),
     );
     if (started === null) return;
-    began(vps.name, 'snapshot', started);
+    began(server.name, 'snapshot', started);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.snapshotOf(vps.name)}
+  title={say.snapshotOf(server.name)}
   submit={say.take}
   busy={sending.busy}
   problem={sending.message}

@@ -11,7 +11,7 @@
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import When from '../../components/When.svelte';
-  import type { Point, Started, Vps } from '../compute/dto';
+  import type { Point, Started, Server } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { act, began, mayAct } from '../compute/writes';
   import DownloadForm from './DownloadForm.svelte';
@@ -19,21 +19,21 @@
   import UploadForm from './UploadForm.svelte';
 
   interface Props {
-    vps: Vps;
+    server: Server;
     /** Whether the user may copy this server's files. */
     hasFiles: boolean;
     /** Why the server cannot be changed now; null if it can. */
     refused: string | null;
   }
 
-  const { vps, hasFiles, refused }: Props = $props();
+  const { server, hasFiles, refused }: Props = $props();
 
   const say = words.guest;
   const shared = words.compute;
   const keyOf = ({ id, kind, host, pool }: Point) => `${id} ${kind} ${host.id} ${pool}`;
-  const points = new Polled<Point[]>(() => `/vps/${vps.id}/points`, {
+  const points = new Polled<Point[]>(() => `/vps/${server.id}/points`, {
     fetch: (path, signal) => getAllBy(keyOf, path, signal),
-    isBusy: () => vps.task !== null,
+    isBusy: () => server.task !== null,
   });
   $effect(() => points.follow());
 
@@ -47,15 +47,15 @@
     if (
       !(await questions.ask({
         title: say.rollBackTo(label),
-        text: say.replaceAbout(vps.name, fullTime(at)),
+        text: say.replaceAbout(server.name, fullTime(at)),
         yes: say.rollBack,
       }))
     )
       return;
-    const started = await attempt(vps.name, () =>
-      api.write<Started>('POST', `/vps/${vps.id}/rollback`, { to: id }),
+    const started = await attempt(server.name, () =>
+      api.write<Started>('POST', `/vps/${server.id}/rollback`, { to: id }),
     );
-    if (started !== null) began(vps.name, 'rollback', started);
+    if (started !== null) began(server.name, 'rollback', started);
   }
 
   async function remove({ taken_at: at }: Point, label: string): Promise<void> {
@@ -67,15 +67,15 @@
       }))
     )
       return;
-    await act(vps.name, shared.removed(label), () =>
-      api.write('DELETE', `/vps/${vps.id}/snapshots/${encodeURIComponent(label)}`),
+    await act(server.name, shared.removed(label), () =>
+      api.write('DELETE', `/vps/${server.id}/snapshots/${encodeURIComponent(label)}`),
     );
   }
 </script>
 
 {#if hasFiles}
   <Section title={say.files}>
-    <p class="dim">{vps.engine === 'qemu' ? say.needsAgent : say.filesMore}</p>
+    <p class="dim">{server.engine === 'qemu' ? say.needsAgent : say.filesMore}</p>
     <div class="filters">
       <Act onclick={() => (open = { form: 'download', point: null })}>{shared.downloadFile}</Act>
       <Act {refused} onclick={() => (open = { form: 'upload' })}>{say.uploadFile}</Act>
@@ -110,7 +110,7 @@
             <td>{point.host.name} <span class="dim">{point.pool}</span></td>
             <td class="act wide">
               <div class="buttons">
-                {#if hasFiles && vps.engine === 'lxc'}<Act
+                {#if hasFiles && server.engine === 'lxc'}<Act
                     kind="small"
                     label="{shared.downloadFile}: {label}"
                     onclick={() => (open = { form: 'download', point })}
@@ -145,9 +145,9 @@
   {/if}
 </Section>
 
-{#if open?.form === 'download'}<DownloadForm {vps} point={open.point} {onclose} />
-{:else if open?.form === 'upload'}<UploadForm {vps} {onclose} />
-{:else if open?.form === 'snapshot'}<SnapshotForm {vps} {onclose} />{/if}
+{#if open?.form === 'download'}<DownloadForm {server} point={open.point} {onclose} />
+{:else if open?.form === 'upload'}<UploadForm {server} {onclose} />
+{:else if open?.form === 'snapshot'}<SnapshotForm {server} {onclose} />{/if}
 
 <style>
   p {

@@ -5,32 +5,32 @@
   import { sentence } from '../../lib/text';
   import Act from '../../components/Act.svelte';
   import Check from '../../components/Check.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { forms } from '../vps/asked.svelte';
-  import { isUp } from '../vps/servers';
+  import { forms } from '../servers/asked.svelte';
+  import { isUp } from '../servers/servers';
   import { Shell, type ShellState } from './shell.svelte';
   import { openTerminal } from './xterm';
 
-  const { vps, isShown }: { vps: Vps; isShown: boolean } = $props();
+  const { server, isShown }: { server: Server; isShown: boolean } = $props();
 
   const say = words.guest;
   let shell = $state.raw<Shell | null>(null);
   let forScreenReader = $state(false);
 
   const session: ShellState = $derived(shell?.state ?? { kind: 'idle' });
-  const isRunning = $derived(vps.engine === 'qemu' ? vps.booted : isUp(vps));
+  const isRunning = $derived(server.engine === 'qemu' ? server.booted : isUp(server));
   const hasEnded = $derived(!['idle', 'connecting', 'open'].includes(session.kind));
 
   function describe(state: ShellState): string {
     if (state.kind === 'exit') return say.exited(state.code);
     if (state.kind === 'failure') return say.failed(sentence(state.detail || state.code));
-    if (state.kind === 'open' && vps.engine === 'qemu') return say.serial(vps.name);
-    return say.session[state.kind](vps.name);
+    if (state.kind === 'open' && server.engine === 'qemu') return say.serial(server.name);
+    return say.session[state.kind](server.name);
   }
 
   function open(screen: HTMLElement): () => void {
-    const opened = untrack(() => new Shell(vps.id, openTerminal(screen)));
+    const opened = untrack(() => new Shell(server.id, openTerminal(screen)));
     opened.terminal.textarea?.setAttribute('aria-label', say.input);
     opened.terminal.textarea?.setAttribute('aria-describedby', 'terminal-keys');
     shell = opened;
@@ -57,13 +57,13 @@
   });
 </script>
 
-<section aria-label={words.vps.parts.terminal} hidden={!isShown}>
+<section aria-label={words.servers.parts.terminal} hidden={!isShown}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
-    {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.vps.notRunning} onclick={reconnect}>
+    {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.servers.notRunning} onclick={reconnect}>
         {say.reconnect}
       </Act>{/if}
-    {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', vps })}>
+    {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', server })}>
         {say.password.open}
       </Act>{/if}
     <div class="reader"><Check label={say.screenReader} bind:checked={forScreenReader} /></div>
@@ -72,7 +72,7 @@
   <div class="frame"><div class="screen" {@attach open}></div></div>
   <p id="terminal-keys" class="dim small">
     {say.keys}
-    {vps.engine === 'qemu' ? say.staysSignedIn : say.shellEnds}
+    {server.engine === 'qemu' ? say.staysSignedIn : say.shellEnds}
   </p>
 </section>
 

@@ -6,12 +6,12 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
   import { targetPath } from './paths';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const id = $props.id();
   const say = words.guest;
@@ -25,8 +25,8 @@
     const file = files?.[0] ?? refuse('file', say.noFile);
     const path = targetPath(typed.trim(), file.name);
     if (!path.startsWith('/')) refuse('path', say.notPath(path));
-    await api.upload('PUT', `/vps/${vps.id}/files`, { path }, file, request.signal);
-    done(vps.name, say.uploaded(visible(path), vps.name));
+    await api.upload('PUT', `/vps/${server.id}/files`, { path }, file, request.signal);
+    done(server.name, say.uploaded(visible(path), server.name));
   }
 
   async function send(): Promise<void> {
@@ -35,7 +35,7 @@
 </script>
 
 <DialogForm
-  title={say.uploadTo(vps.name)}
+  title={say.uploadTo(server.name)}
   submit={sending.busy ? say.uploading : say.upload}
   busy={sending.busy}
   problem={sending.message}

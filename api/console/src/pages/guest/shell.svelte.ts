@@ -22,7 +22,7 @@ export class Shell {
   #waitingBytes = 0;
 
   constructor(
-    readonly vps: string,
+    readonly server: string,
     readonly terminal: Terminal,
   ) {
     terminal.onData((text) => this.#send(inputFrames(new TextEncoder().encode(text))));
@@ -39,7 +39,7 @@ export class Shell {
     this.close();
     this.state = { kind: 'connecting' };
     this.hasDropped = false;
-    const socket = new WebSocket(socketUrl(`/vps/${this.vps}/exec`));
+    const socket = new WebSocket(socketUrl(`/vps/${this.server}/exec`));
     this.#socket = socket;
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => {

@@ -12,8 +12,8 @@
   import { laterDefaults } from '../safety/later';
   import Lease from '../safety/Lease.svelte';
   import { capital, SAFE, summary } from '../safety/settings';
-  import { forms } from '../vps/asked.svelte';
-  import OpenForm from '../vps/OpenForm.svelte';
+  import { forms } from '../servers/asked.svelte';
+  import OpenForm from '../servers/OpenForm.svelte';
   import Need from './Need.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
@@ -53,7 +53,7 @@
           refused={lacking('vps.edit')}
           onclick={() => (forms.open = { form: 'create' })}
         >
-          {words.vps.add}
+          {words.servers.add}
         </Act>{/if}
     {/snippet}
   </Need>

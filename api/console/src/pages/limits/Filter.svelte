@@ -7,14 +7,14 @@
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Network, Vps } from '../compute/dto';
+  import type { Network, Server } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { mayAct } from '../compute/writes';
   import { remedyFor } from './filter';
   import FilterForm from './FilterForm.svelte';
   import { applyRemedy } from './remedies';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   const say = words.limits;
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
@@ -27,14 +27,14 @@
     networks: networks.value ?? [],
   });
   const hasAddresses = $derived(
-    rights.isProvider || rights.networks.length > 0 || vps.allowed_addresses.length > 0,
+    rights.isProvider || rights.networks.length > 0 || server.allowed_addresses.length > 0,
   );
   let editing = $state(false);
 </script>
 
 <Section title={say.filter}>
   {#snippet actions()}
-    {#if rights.editsServers && (hasAddresses || vps.address_filter !== 'on')}<Act
+    {#if rights.editsServers && (hasAddresses || server.address_filter !== 'on')}<Act
         kind="small"
         onclick={() => (editing = true)}
       >
@@ -42,16 +42,16 @@
       </Act>{/if}
   {/snippet}
   <p>
-    <strong>{say.modes[vps.address_filter]}.</strong>
-    <span class="dim">{say.modesMore[vps.address_filter]}</span>
+    <strong>{say.modes[server.address_filter]}.</strong>
+    <span class="dim">{say.modesMore[server.address_filter]}</span>
   </p>
-  {#if vps.allowed_addresses.length > 0}<Facts
-      facts={[[say.allowed, vps.allowed_addresses.join(', ')]]}
+  {#if server.allowed_addresses.length > 0}<Facts
+      facts={[[say.allowed, server.allowed_addresses.join(', ')]]}
     />{/if}
 </Section>
 
 <Section title={say.met}>
-  {#if vps.filtered.length === 0}
+  {#if server.filtered.length === 0}
     <Nothing text={say.nothingMet} />
   {:else}
     <table class="rows" aria-label={say.met}>
@@ -63,16 +63,16 @@
         </tr>
       </thead>
       <tbody>
-        {#each vps.filtered as packets (`${packets.kind} ${packets.value}`)}
+        {#each server.filtered as packets (`${packets.kind} ${packets.value}`)}
           {@const what = say.kinds[packets.kind](packets.value ?? '')}
-          {@const remedy = remedyFor(packets, vps, rights)}
+          {@const remedy = remedyFor(packets, server, rights)}
           <tr>
             <th scope="row" class="wide">{what}</th>
             <td class="nowrap outcome">{packets.dropped ? say.dropped : say.wouldDrop}</td>
             <td class="act">
               {#if remedy !== null}
                 {@const { button } = say.remedies[remedy.is]}
-                <Act kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, vps)}>
+                <Act kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, server)}>
                   {button}
                 </Act>
               {:else if packets.kind === 'peer_port'}<span class="dim small">{say.never}</span>
@@ -89,7 +89,7 @@
   {/if}
 </Section>
 
-{#if editing}<FilterForm {vps} {hasAddresses} onclose={() => (editing = false)} />{/if}
+{#if editing}<FilterForm {server} {hasAddresses} onclose={() => (editing = false)} />{/if}
 
 <style>
   /* On a phone, the button shares its line. */

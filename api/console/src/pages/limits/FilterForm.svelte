@@ -6,16 +6,16 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import { linesOf } from '../../components/Lines.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { done } from '../compute/writes';
   import FilterFields from './FilterFields.svelte';
 
-  const { vps, hasAddresses, onclose }: { vps: Vps; hasAddresses: boolean; onclose: () => void } = $props();
+  const { server, hasAddresses, onclose }: { server: Server; hasAddresses: boolean; onclose: () => void } = $props();
 
   const say = words.limits;
   const sending = new Sending();
-  const had = untrack(() => ({ mode: vps.address_filter, allowed: vps.allowed_addresses.join('\n') }));
+  const had = untrack(() => ({ mode: server.address_filter, allowed: server.allowed_addresses.join('\n') }));
   const wish = $state({ ...had });
 
   async function send(): Promise<void> {
@@ -23,14 +23,14 @@
       address_filter: wish.mode === had.mode ? undefined : wish.mode,
       allowed_addresses: wish.allowed === had.allowed ? undefined : (linesOf(wish.allowed) ?? []),
     };
-    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, changes))) === null) return;
-    done(vps.name, words.compute.saved(vps.name));
+    if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes))) === null) return;
+    done(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.filterOf(vps.name)}
+  title={say.filterOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -38,5 +38,5 @@
   {onclose}
 >
   <FilterFields {hasAddresses} {sending} bind:mode={wish.mode} bind:allowed={wish.allowed} />
-  {#if wish.mode === 'on' && vps.filtered.some(({ dropped }) => !dropped)}<Remark>{say.willDrop}</Remark>{/if}
+  {#if wish.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>{say.willDrop}</Remark>{/if}
 </DialogForm>

@@ -3,14 +3,14 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { limitsOf, type TypedLimits } from './limits';
 
   let {
     typed = $bindable(),
     engine,
     sending,
-  }: { typed: TypedLimits; engine: Vps['engine']; sending: Sending } = $props();
+  }: { typed: TypedLimits; engine: Server['engine']; sending: Sending } = $props();
 
   const say = words.limits;
 </script>

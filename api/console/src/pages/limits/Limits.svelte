@@ -4,13 +4,13 @@
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { mayAct } from '../compute/writes';
   import Filter from './Filter.svelte';
   import { limitsOf, shownLimit } from './limits';
   import LimitsForm from './LimitsForm.svelte';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   const say = words.limits;
   let editing = $state(false);
@@ -23,19 +23,19 @@
         </Act>{/if}{/snippet}
     <div class="facts">
       <Facts
-        facts={limitsOf(vps.engine).map((limit) => [
+        facts={limitsOf(server.engine).map((limit) => [
           say.names[limit],
-          vps.engine === 'qemu' && limit === 'disk_bytes' && vps[limit] === null
+          server.engine === 'qemu' && limit === 'disk_bytes' && server[limit] === null
             ? say.asItsImage
-            : shownLimit(limit, vps[limit]),
+            : shownLimit(limit, server[limit]),
         ])}
       />
     </div>
   </Section>
-  <Filter {vps} />
+  <Filter {server} />
 </div>
 
-{#if editing}<LimitsForm {vps} onclose={() => (editing = false)} />{/if}
+{#if editing}<LimitsForm {server} onclose={() => (editing = false)} />{/if}
 
 <style>
   .limits {

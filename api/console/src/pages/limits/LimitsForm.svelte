@@ -6,19 +6,19 @@
   import { Sending } from '../../state/sending.svelte';
   import { isProvider } from '../../state/session.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
   import LimitFields from './LimitFields.svelte';
   import { changedLimits, typedLimits } from './limits';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const say = words.limits;
   const sending = new Sending();
   /** The server as the form found it, so that another user's change of another limit stays. */
-  const had = untrack(() => vps);
+  const had = untrack(() => server);
   let typed = $state(typedLimits(had));
 
   const changes = () =>

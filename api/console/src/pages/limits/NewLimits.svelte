@@ -4,7 +4,7 @@
   import type { Sending } from '../../state/sending.svelte';
   import { isProvider } from '../../state/session.svelte';
   import { linesOf } from '../../components/Lines.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { ownNetworks } from '../compute/own-networks';
   import { bytes, refuse } from '../compute/fields';
   import type { Mode } from './filter';
@@ -18,7 +18,7 @@
     memory,
     sending,
     onrefused,
-  }: { engine: Vps['engine']; memory: string; sending: Sending; onrefused: () => void } = $props();
+  }: { engine: Server['engine']; memory: string; sending: Sending; onrefused: () => void } = $props();
 
   const networks = ownNetworks();
   $effect(() => networks.follow());

@@ -1,9 +1,9 @@
 /** The address filter of a server: what a user may choose, and what allows a filtered packet. Pure. */
 
-import type { Filtered, Network, Vps } from '../compute/dto';
+import type { Filtered, Network, Server } from '../compute/dto';
 import { isInRange } from './range';
 
-export type Mode = Vps['address_filter'];
+export type Mode = Server['address_filter'];
 
 /** A customer can only turn the filter on. */
 export const modesFor = (present: Mode, isProvider: boolean): Mode[] =>
@@ -26,7 +26,7 @@ export interface Rights {
 /** The change that lets such packets pass; null if there is none that this user may make. */
 export function remedyFor(
   { kind, value, remedy }: Pick<Filtered, 'kind' | 'value'> & Partial<Pick<Filtered, 'remedy'>>,
-  vps: Pick<Vps, 'network'>,
+  server: Pick<Server, 'network'>,
   rights: Rights,
 ): Remedy | null {
   const { isProvider, editsServers, editsNetworks, networks } = rights;
@@ -42,7 +42,7 @@ export function remedyFor(
     case 'other_protocol':
       return editsServers && isProvider ? { is: 'filter_off' } : null;
     case 'console_port':
-      return editsNetworks && vps.network !== null ? { is: 'reach_console', network: vps.network } : null;
+      return editsNetworks && server.network !== null ? { is: 'reach_console', network: server.network } : null;
     case 'closed_network':
       return editsNetworks && around !== undefined ? { is: 'open', network: around.name } : null;
     case 'host':

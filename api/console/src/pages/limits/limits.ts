@@ -2,12 +2,12 @@
 
 import { words } from '../../words';
 import { formatNumber } from '../../lib/format';
-import type { Vps } from '../compute/dto';
+import type { Server } from '../compute/dto';
 import { readSize, readWhole, size, writeSize } from '../compute/units';
 
 export type Limit = 'disk_bytes' | 'processes' | 'swap_bytes' | 'io_mbps' | 'bandwidth_mbps';
 /** Null means no limit. */
-export type Limits = Pick<Vps, Limit>;
+export type Limits = Pick<Server, Limit>;
 export type TypedLimits = Record<Limit, string>;
 
 export const DEFAULT_PROCESSES = 4096;
@@ -21,7 +21,7 @@ const ALL: readonly Limit[] = ['disk_bytes', 'processes', 'swap_bytes', 'io_mbps
 const isSize = (limit: Limit) => limit === 'disk_bytes' || limit === 'swap_bytes';
 
 /** A virtual machine has its processes and swap inside. */
-export const limitsOf = (engine: Vps['engine']): readonly Limit[] =>
+export const limitsOf = (engine: Server['engine']): readonly Limit[] =>
   engine === 'lxc' ? ALL : ['disk_bytes', 'io_mbps', 'bandwidth_mbps'];
 
 /** The limits of a container for which none is set. */
@@ -53,7 +53,7 @@ export function typedLimits(limits: Limits | null): TypedLimits {
 }
 
 export interface Terms {
-  engine: Vps['engine'];
+  engine: Server['engine'];
   memoryBytes: number;
   /** Null for a new server. */
   had: Limits | null;

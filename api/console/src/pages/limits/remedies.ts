@@ -4,39 +4,39 @@ import { words } from '../../words';
 import { getAll } from '../../lib/all';
 import * as api from '../../lib/api';
 import { questions } from '../../state/questions.svelte';
-import type { Network, Vps } from '../compute/dto';
+import type { Network, Server } from '../compute/dto';
 import { act } from '../compute/writes';
 import type { Remedy } from './filter';
 
 /** Asks first: the guest decides what is on the list, and may have sent the packets to get them allowed. */
-export async function applyRemedy(remedy: Remedy, vps: Vps): Promise<void> {
-  const subject = subjectOf(remedy, vps);
+export async function applyRemedy(remedy: Remedy, server: Server): Promise<void> {
+  const subject = subjectOf(remedy, server);
   const { button, effect } = words.limits.remedies[remedy.is];
   if (
     !(await questions.ask({
       title: `${button}: ${subject}`,
-      text: effect(subject, vps.partition),
+      text: effect(subject, server.partition),
       yes: button,
     }))
   )
     return;
-  const changed = 'network' in remedy ? remedy.network : vps.name;
-  await act(changed, words.compute.saved(changed), () => write(remedy, vps));
+  const changed = 'network' in remedy ? remedy.network : server.name;
+  await act(changed, words.compute.saved(changed), () => write(remedy, server));
 }
 
-function subjectOf(remedy: Remedy, vps: Vps): string {
+function subjectOf(remedy: Remedy, server: Server): string {
   if (remedy.is === 'allow') return remedy.address;
   if (remedy.is === 'reach') return remedy.target;
-  return remedy.is === 'filter_off' ? vps.name : remedy.network;
+  return remedy.is === 'filter_off' ? server.name : remedy.network;
 }
 
 /** The API replaces whole lists, so each is read again just before it is extended. */
-async function write(remedy: Remedy, { id, partition }: Vps): Promise<unknown> {
+async function write(remedy: Remedy, { id, partition }: Server): Promise<unknown> {
   const path = 'network' in remedy ? `/networks/${encodeURIComponent(remedy.network)}` : `/vps/${id}`;
   switch (remedy.is) {
     case 'allow':
       return api.write('PATCH', path, {
-        allowed_addresses: [...(await api.get<Vps>(path)).allowed_addresses, remedy.address],
+        allowed_addresses: [...(await api.get<Server>(path)).allowed_addresses, remedy.address],
       });
     case 'filter_off':
       return api.write('PATCH', path, { address_filter: 'off' });

@@ -17,10 +17,10 @@
 
   /** `isLastDay`: the section is there only if something has happened. */
   const {
-    vps,
+    server,
     partition,
     isLastDay = false,
-  }: { vps?: string | undefined; partition?: string | undefined; isLastDay?: boolean } = $props();
+  }: { server?: string | undefined; partition?: string | undefined; isLastDay?: boolean } = $props();
 
   const PER = 10;
   const NAMED = 4;
@@ -30,14 +30,14 @@
   async function lastDay(_: string, signal: AbortSignal): Promise<Pick<Page<Outage>, 'items' | 'total'>> {
     const since = new Date(clock.read() - DAY_MS).toISOString();
     const keyOf = ({ server_id: id, from }: Outage) => `${id} ${from}`;
-    const all = await getAllBy(keyOf, '/outages', signal, { vps, partition, since });
+    const all = await getAllBy(keyOf, '/outages', signal, { vps: server, partition, since });
     const items = all.filter(({ cause }) => cause !== 'stopped');
     return { items, total: items.length };
   }
 
   const outages = $derived(
     new Polled<Pick<Page<Outage>, 'items' | 'total'>>(
-      () => `/outages${api.query({ vps, partition, per: PER, page: pageIn('outages') })}`,
+      () => `/outages${api.query({ vps: server, partition, per: PER, page: pageIn('outages') })}`,
       isLastDay ? { fetch: lastDay, idleMs: 10_000 } : {},
     ),
   );
@@ -56,7 +56,7 @@
       <table class="rows" aria-label={title}>
         <thead>
           <tr>
-            <th>{say.cause}</th>{#if vps === undefined}<th>{say.servers}</th>{/if}<th>{say.from}</th><th>
+            <th>{say.cause}</th>{#if server === undefined}<th>{say.servers}</th>{/if}<th>{say.from}</th><th>
               {say.length}
             </th><th>{say.cost}</th>
           </tr>
@@ -72,7 +72,7 @@
                   {[planned && say.planned, isProvider() && visible(host.name)].filter(Boolean).join(', ')}
                 </span>
               </th>
-              {#if vps === undefined}<td class="names">
+              {#if server === undefined}<td class="names">
                   {#each servers.slice(0, NAMED) as [id, name] (id)}<a href="/servers/{id}?part=timeline">
                       {name}
                     </a>{/each}

@@ -14,12 +14,12 @@
   import Sentence from '../events/Sentence.svelte';
   import Outages from './Outages.svelte';
 
-  const { vps, partition }: { vps?: string; partition?: string } = $props();
+  const { server, partition }: { server?: string; partition?: string } = $props();
 
   const PER = 25;
   const say = words.outages;
   const wanted = $derived({
-    of: vps === undefined ? `customer:${partition}` : `server:${vps}`,
+    of: server === undefined ? `customer:${partition}` : `server:${server}`,
     routine: 'false',
     only_matching: 'true',
     until: route.params.get('before'),
@@ -33,7 +33,7 @@
   $effect(() => log.follow());
 </script>
 
-<Outages {vps} {partition} />
+<Outages {server} {partition} />
 {#if mayRead}
   <Section title={say.timeline}>
     <Loading of={log} />

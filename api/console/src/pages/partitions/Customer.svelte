@@ -57,7 +57,7 @@
   const mayEdit = $derived(mayAct('partition.edit') && isCustomer);
   const overview = laterWithTexts(
     () => import('../customers/Overview.svelte'),
-    ['alerts', 'own-protection', 'service', 'vps'],
+    ['alerts', 'own-protection', 'service', 'servers'],
   );
   const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
   const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');

@@ -35,7 +35,7 @@
   ).show(({ name }) => name);
   const form = laterWithTexts(
     () => import('../customers/NewCustomer.svelte'),
-    ['readiness', 'safety', 'vps'],
+    ['readiness', 'safety', 'servers'],
   );
   const removed = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   let adding = $state(false);

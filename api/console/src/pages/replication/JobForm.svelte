@@ -14,7 +14,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { Dataset, HostStorage, Job, Measured, Site, Vps } from '../compute/dto';
+  import type { Dataset, HostStorage, Job, Measured, Site, Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
@@ -48,7 +48,7 @@
   const before = untrack(() => wishOf(job, kind, site));
   let wish = $state({ ...before });
   const isBackup = $derived(kind === 'backup');
-  const servers = new Polled<Page<Pick<Vps, 'name'>>>(() => (may('vps.read') ? '/vps-names' : null));
+  const servers = new Polled<Page<Pick<Server, 'name'>>>(() => (may('vps.read') ? '/vps-names' : null));
   const datasets = new Polled<Page<Dataset>>(() => (isBackup ? '/datasets' : null));
   const pairings = new Polled<Page<Site>>(() => (isBackup || job !== null ? null : '/sites'));
   const storage = new Polled<Page<HostStorage>>(() => (isBackup || job !== null ? null : '/storage'));

@@ -25,7 +25,7 @@
   const path = $derived(`/schedules/${name}`);
   const servers = $derived(
     job.vps.length > 0 && job.vps.length <= MAX_NAMES
-      ? job.vps.map((vps) => vps.name).join(', ')
+      ? job.vps.map((server) => server.name).join(', ')
       : shared.servers(job.vps.length),
   );
   const target = $derived(

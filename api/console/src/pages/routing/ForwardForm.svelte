@@ -7,13 +7,13 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { given, refuse, whole } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
   import { done } from '../compute/writes';
   import { MAX_PORT, nameOf, readPorts } from './ports';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const say = words.routing;
   const sending = new Sending();
@@ -21,7 +21,7 @@
     protocol: 'udp',
     ports: '',
     toPort: '',
-    at: untrack(() => vps.forwards[0]?.at ?? ''),
+    at: untrack(() => server.forwards[0]?.at ?? ''),
   });
   /** A range keeps its ports. */
   const isRange = $derived(/[-–]/.test(wish.ports));
@@ -37,14 +37,14 @@
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('POST', `/vps/${vps.id}/forwards`, request()))) === null) return;
-    done(vps.name, words.compute.added(nameOf(wish)));
+    if ((await sending.run(() => api.write('POST', `/vps/${server.id}/forwards`, request()))) === null) return;
+    done(server.name, words.compute.added(nameOf(wish)));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.addTo(vps.name)}
+  title={say.addTo(server.name)}
   submit={words.compute.add}
   busy={sending.busy}
   problem={sending.message}
@@ -69,8 +69,8 @@
     name="at"
     autocapitalize="off"
     label={say.at}
-    hint={vps.forwards.length > 0 ? say.atShared : say.atHint}
-    readonly={vps.forwards.length > 0}
+    hint={server.forwards.length > 0 ? say.atShared : say.atHint}
+    readonly={server.forwards.length > 0}
     {sending}
     bind:value={wish.at}
   />

@@ -6,42 +6,42 @@
   import { isProvider } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { act, mayAct } from '../compute/writes';
   import ForwardForm from './ForwardForm.svelte';
   import MoveForm from './MoveForm.svelte';
   import { nameOf } from './ports';
 
-  const { vps, refused }: { vps: Vps; refused: string | null } = $props();
+  const { server, refused }: { server: Server; refused: string | null } = $props();
 
   const say = words.routing;
   const shared = words.compute;
   const mayChange = $derived(mayAct('storage.edit') && isProvider());
   let adding = $state(false);
   let moving = $state(false);
-  const move = $derived(vps.forwards.length > 0 ? say.move : vps.lost?.forwards ? say.giveBack : null);
+  const move = $derived(server.forwards.length > 0 ? say.move : server.lost?.forwards ? say.giveBack : null);
 
-  async function remove(forward: Vps['forwards'][number]): Promise<void> {
-    const path = `/vps/${vps.id}/forwards/${forward.protocol}:${forward.ports}`;
+  async function remove(forward: Server['forwards'][number]): Promise<void> {
+    const path = `/vps/${server.id}/forwards/${forward.protocol}:${forward.ports}`;
     const isAgreed = await questions.ask({
       title: shared.named(shared.remove, nameOf(forward)),
       text: `${say.removeMore(forward.at)} ${say.restarts}`,
       yes: shared.remove,
     });
-    if (isAgreed) await act(vps.name, shared.removed(nameOf(forward)), () => api.write('DELETE', path));
+    if (isAgreed) await act(server.name, shared.removed(nameOf(forward)), () => api.write('DELETE', path));
   }
 </script>
 
-{#if vps.forwards.length > 0 || vps.lost || (mayChange && vps.nics.length > 0)}
+{#if server.forwards.length > 0 || server.lost || (mayChange && server.nics.length > 0)}
   <Section title={say.forwards}>
     {#snippet actions()}
       {#if mayChange}<Act kind="small" {refused} onclick={() => (adding = true)}>{say.add}</Act>{/if}
       {#if mayChange && move}<Act kind="small" {refused} onclick={() => (moving = true)}>{move}</Act>{/if}
     {/snippet}
-    {#if vps.lost?.forwards}<p class="warn lost">{say.lost(vps.lost.forwards)}</p>{/if}
-    {#if vps.lost?.names.length}<p class="warn lost">{say.lostNames(vps.lost.names.join(', '))}</p>{/if}
-    {#if vps.forwards.length === 0}
+    {#if server.lost?.forwards}<p class="warn lost">{say.lost(server.lost.forwards)}</p>{/if}
+    {#if server.lost?.names.length}<p class="warn lost">{say.lostNames(server.lost.names.join(', '))}</p>{/if}
+    {#if server.forwards.length === 0}
       <Nothing text={say.none} more={say.noneMore} />
     {:else}
       <table class="rows" aria-label={say.forwards}>
@@ -54,7 +54,7 @@
           </tr>
         </thead>
         <tbody>
-          {#each vps.forwards as forward (`${forward.at} ${nameOf(forward)}`)}
+          {#each server.forwards as forward (`${forward.at} ${nameOf(forward)}`)}
             {@const { at, host, follows } = forward}
             <tr>
               <th scope="row" class="wide"><span class="mono">{nameOf(forward)}</span></th>
@@ -92,8 +92,8 @@
     {/if}
   </Section>
 {/if}
-{#if adding}<ForwardForm {vps} onclose={() => (adding = false)} />{/if}
-{#if moving && move}<MoveForm {vps} title={move} onclose={() => (moving = false)} />{/if}
+{#if adding}<ForwardForm {server} onclose={() => (adding = false)} />{/if}
+{#if moving && move}<MoveForm {server} title={move} onclose={() => (moving = false)} />{/if}
 
 <style>
   .warn {

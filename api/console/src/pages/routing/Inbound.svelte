@@ -8,26 +8,26 @@
   import { questions } from '../../state/questions.svelte';
   import Act from '../../components/Act.svelte';
   import Section from '../../components/Section.svelte';
-  import type { PortRule, Ports, PortVisitors, Vps } from '../compute/dto';
+  import type { PortRule, Ports, PortVisitors, Server } from '../compute/dto';
   import { act, mayAct } from '../compute/writes';
   import InboundForm from './InboundForm.svelte';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   /** The most addresses in a cell. */
   const NAMED = 3;
   const say = words.routing.inbound;
   const shared = words.compute;
-  const path = $derived(`/vps/${vps.id}/ports`);
+  const path = $derived(`/vps/${server.id}/ports`);
   const seen = new Polled<Ports>(() => (showsPast() ? null : path), { idleMs: 15_000 });
   $effect(() => seen.follow());
 
   const visits = $derived(seen.value?.visits ?? null);
-  const isClosed = $derived(vps.ports.others === 'closed');
+  const isClosed = $derived(server.ports.others === 'closed');
   const mayChange = $derived(mayAct('vps.edit'));
   let editing = $state.raw<PortRule | string | null>(null);
 
-  const change = (body: object) => act(vps.name, say.changed(vps.name), () => api.write('PATCH', path, body));
+  const change = (body: object) => act(server.name, say.changed(server.name), () => api.write('PATCH', path, body));
 
   function sourceInWords(source: string): string {
     if (source === 'everybody') return say.everybody;
@@ -74,7 +74,7 @@
       </tr>
     </thead>
     <tbody>
-      {#each vps.ports.rules as rule (rule.ports)}
+      {#each server.ports.rules as rule (rule.ports)}
         <tr>
           <th scope="row" class="wide"><span class="mono">{rule.ports}</span></th>
           <td class="wide" data-label={say.openTo}>
@@ -93,7 +93,7 @@
         </tr>
       {/each}
       <tr>
-        <th scope="row" class="wide">{vps.ports.rules.length > 0 ? say.others : say.all}</th>
+        <th scope="row" class="wide">{server.ports.rules.length > 0 ? say.others : say.all}</th>
         <td class="wide" data-label={say.openTo}>{isClosed ? say.closed : say.everybody}</td>
         <td class="act"></td>
       </tr>
@@ -143,7 +143,7 @@
     <p class="dim">{say.unknown}</p>
   {/if}
 </Section>
-{#if editing !== null}<InboundForm {vps} begin={editing} onclose={() => (editing = null)} />{/if}
+{#if editing !== null}<InboundForm {server} begin={editing} onclose={() => (editing = null)} />{/if}
 
 <style>
   .warn {

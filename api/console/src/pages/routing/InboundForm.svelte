@@ -8,19 +8,19 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { PortRule, Vps } from '../compute/dto';
+  import type { PortRule, Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
   import { changeOf, itemsOf, sourcesOf, wishOf, type Wish } from './inbound';
 
   interface Props {
-    vps: Vps;
+    server: Server;
     /** The rule to change, or the ports of a new one. */
     begin: PortRule | string;
     onclose: () => void;
   }
 
-  const { vps, begin, onclose }: Props = $props();
+  const { server, begin, onclose }: Props = $props();
 
   const say = words.routing.inbound;
   const sending = new Sending();
@@ -37,14 +37,14 @@
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}/ports`, request()))) === null) return;
-    done(vps.name, say.changed(vps.name));
+    if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}/ports`, request()))) === null) return;
+    done(server.name, say.changed(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.ruleOf(vps.name)}
+  title={say.ruleOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}

@@ -5,20 +5,20 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { given } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
   import { done } from '../compute/writes';
 
-  const { vps, title, onclose }: { vps: Vps; title: string; onclose: () => void } = $props();
+  const { server, title, onclose }: { server: Server; title: string; onclose: () => void } = $props();
 
   const say = words.routing;
   const sending = new Sending();
   let at = $state('');
 
   async function send(): Promise<void> {
-    await api.write('POST', `/vps/${vps.id}/move-forwards`, { at: given(at) });
-    done(vps.name, say.moved(vps.name));
+    await api.write('POST', `/vps/${server.id}/move-forwards`, { at: given(at) });
+    done(server.name, say.moved(server.name));
     onclose();
   }
 </script>

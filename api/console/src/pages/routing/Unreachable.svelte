@@ -5,18 +5,18 @@
   import { escapeInvisible } from '../../lib/text';
   import { isProvider } from '../../state/session.svelte';
   import Item from '../alerts/Item.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
 
   /** With `silence`, it is an item among the server's troubles. */
-  const { vps, silence }: { vps: Vps; silence?: Snippet<[kind: string, what: string]> } = $props();
+  const { server, silence }: { server: Server; silence?: Snippet<[kind: string, what: string]> } = $props();
 
   const say = words.routing;
   const causes: Record<string, string | undefined> = say.causes;
 </script>
 
-{#if vps.unreachable !== null}
-  {@const { code, address, detail } = vps.unreachable}
+{#if server.unreachable !== null}
+  {@const { code, address, detail } = server.unreachable}
   {@const what = say.unreachable(address)}
   {@const advice = causes[code] ?? escapeInvisible(detail)}
   {#if silence === undefined}
@@ -24,8 +24,8 @@
   {:else}
     <Item severity="critical" {what} {advice}>
       {#snippet actions()}
-        {#if vps.forwards.some(({ at }) => at === address)}
-          <a class="button" href="/servers/{vps.id}?part=network">{say.toForwards}</a>
+        {#if server.forwards.some(({ at }) => at === address)}
+          <a class="button" href="/servers/{server.id}?part=network">{say.toForwards}</a>
         {/if}
         {#if isProvider()}
           <a class="button" href="/networks">{say.toNetworks}</a>

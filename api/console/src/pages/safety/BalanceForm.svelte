@@ -35,7 +35,7 @@
   {#if moves.length > 0}
     <p>{say.balanceMore}</p>
     <ul aria-label={say.moves}>
-      {#each moves as { vps, name, from, to, reason } (vps)}
+      {#each moves as { vps: server, name, from, to, reason } (server)}
         <li>
           <strong>{visible(name)}</strong>
           {visible(from.name)} → {visible(to.name)}

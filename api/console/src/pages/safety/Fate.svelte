@@ -2,19 +2,19 @@
 <script lang="ts">
   import { words } from '../../words';
   import { showsPast } from '../../state/past.svelte';
-  import type { VpsWithUsage } from '../compute/dto';
+  import type { ServerWithUsage } from '../compute/dto';
   import { fateInWords } from './answer';
 
   /** `withCause`: a second sentence says why it would not be back by itself. */
-  const { vps, withCause = false }: { vps: VpsWithUsage; withCause?: boolean } = $props();
+  const { server, withCause = false }: { server: ServerWithUsage; withCause?: boolean } = $props();
 
-  const { survival } = $derived(vps);
+  const { survival } = $derived(server);
 </script>
 
 <!-- In the state `unknown` the host may be dead already, and the page says what happens. -->
-{#if survival !== null && vps.state !== 'unknown' && !showsPast()}
+{#if survival !== null && server.state !== 'unknown' && !showsPast()}
   <p class={survival.gap === null ? 'dim' : 'warn'}>
-    {fateInWords(survival, vps.host.name)}
+    {fateInWords(survival, server.host.name)}
     {#if withCause && survival.gap !== null && survival.gap !== 'not_copied'}
       {words.safety.gaps[survival.gap]?.[1]}
     {/if}

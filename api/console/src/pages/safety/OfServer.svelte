@@ -5,24 +5,24 @@
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
-  import type { VpsWithUsage } from '../compute/dto';
+  import type { ServerWithUsage } from '../compute/dto';
   import { clock } from '../../state/clock.svelte';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
-  import FailoverSwitch from '../vps/FailoverSwitch.svelte';
+  import FailoverSwitch from '../servers/FailoverSwitch.svelte';
   import { copyNow } from './actions';
   import Fate from './Fate.svelte';
   import { factsOf } from './settings';
 
-  const { vps }: { vps: VpsWithUsage } = $props();
+  const { server }: { server: ServerWithUsage } = $props();
 
   const say = words.safety;
   const form = new Later(() => import('./ServerForm.svelte'));
   const fence = $derived(
-    vps.fence &&
-      (vps.fence_reason
-        ? `${say.fences[vps.fence]}. ${say.fenceReasons[vps.fence_reason]}`
-        : say.fences[vps.fence]),
+    server.fence &&
+      (server.fence_reason
+        ? `${say.fences[server.fence]}. ${say.fenceReasons[server.fence_reason]}`
+        : say.fences[server.fence]),
   );
   let isAsked = $state(false);
   $effect(() => {
@@ -35,23 +35,23 @@
     {#if mayAct('replication.edit')}
       <Act
         kind="small"
-        refused={vps.replication_jobs.length === 0 ? say.notCopied : null}
-        onclick={() => copyNow('replicate', [vps.name])}
+        refused={server.replication_jobs.length === 0 ? say.notCopied : null}
+        onclick={() => copyNow('replicate', [server.name])}
       >
         {say.copyNow}
       </Act>
       <Act
         kind="small"
-        refused={vps.backup_jobs.length === 0 ? say.notBackedUp : null}
-        onclick={() => copyNow('backup', [vps.name])}
+        refused={server.backup_jobs.length === 0 ? say.notBackedUp : null}
+        onclick={() => copyNow('backup', [server.name])}
       >
         {say.backUpNow}
       </Act>
       {#if mayAct('vps.edit')}<Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>{/if}
     {/if}
   {/snippet}
-  {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {vps} />{/if}
-  <Fate {vps} withCause={isProvider()} />
-  <Facts facts={[...factsOf(vps.safety, clock.now), [say.fence, fence]]} />
+  {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {server} />{/if}
+  <Fate {server} withCause={isProvider()} />
+  <Facts facts={[...factsOf(server.safety, clock.now), [say.fence, fence]]} />
 </Section>
-{#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}
+{#if isAsked && form.Component !== null}<form.Component {server} onclose={() => (isAsked = false)} />{/if}

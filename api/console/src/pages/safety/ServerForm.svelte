@@ -6,16 +6,16 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { done } from '../compute/writes';
   import Fields from './Fields.svelte';
   import { differences, namesIn, type Choice } from './settings';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const say = words.safety;
   const sending = new Sending();
-  const { copy_every, failover, backup, apart_from, together_with } = untrack(() => vps.safety);
+  const { copy_every, failover, backup, apart_from, together_with } = untrack(() => server.safety);
   const before: Choice = { copy_every, failover, backup };
   let wish = $state({ ...before });
   let apart = $state(apart_from.join(', '));
@@ -27,14 +27,14 @@
       { ...wish, apart_from: namesIn(apart), together_with: namesIn(together) },
     );
     if (Object.keys(change).length === 0) return onclose();
-    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, change))) === null) return;
-    done(vps.name, words.compute.saved(vps.name));
+    if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, change))) === null) return;
+    done(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.settingsOf(vps.name)}
+  title={say.settingsOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}

@@ -3,7 +3,7 @@
 import { words } from '../../words';
 import { shortTime } from '../../lib/format';
 import { visible } from '../../lib/text';
-import type { Dataset, Defaults, DefaultsChange, Vps } from '../compute/dto';
+import type { Dataset, Defaults, DefaultsChange, Server } from '../compute/dto';
 import { readSpan } from '../compute/spans';
 
 /** The times between two copies that the API takes. */
@@ -71,7 +71,7 @@ export const namesIn = (text: string): string[] =>
   [...new Set(text.split(/[\s,;]+/).filter((name) => name !== ''))].toSorted();
 
 /** What a server really gets, by its own settings, its jobs or the defaults. */
-export function factsOf(safety: Vps['safety'], now: number): [string, string][] {
+export function factsOf(safety: Server['safety'], now: number): [string, string][] {
   const say = words.safety;
   const { copied_every_minutes: minutes, taken_over: mode, backed_up_in: datasets } = safety;
   const marked = (setting: 'copy_every' | 'failover' | 'backup', value: string) =>

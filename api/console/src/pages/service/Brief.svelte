@@ -5,7 +5,7 @@
   import type { Service } from '../../lib/dto';
   import Recent from './Recent.svelte';
   import { counts, flaws, trunkTroubles } from './verdict';
-  import { hasManyFailed } from '../vps/health';
+  import { hasManyFailed } from '../servers/health';
 
   const { service, network }: { service: Service; network: string } = $props();
 

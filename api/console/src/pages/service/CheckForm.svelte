@@ -9,16 +9,16 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { refuse, whole } from '../compute/fields';
   import { done } from '../compute/writes';
   import { readCheck } from './check';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const say = words.service;
   const sending = new Sending();
-  const before = untrack(() => vps);
+  const before = untrack(() => server);
   const { kind, value } = readCheck(before.check);
   const wish = $state({
     kind,
@@ -46,14 +46,14 @@
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, changes()))) === null) return;
-    done(vps.name, words.compute.saved(vps.name));
+    if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes()))) === null) return;
+    done(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.checkOf(vps.name)}
+  title={say.checkOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}

@@ -3,16 +3,16 @@
   import { words } from '../../words';
   import type { FailingAccount } from '../../lib/dto';
   import Section from '../../components/Section.svelte';
-  import type { Vps, VpsWithUsage } from '../compute/dto';
+  import type { Server, ServerWithUsage } from '../compute/dto';
   import { Later } from '../dashboard/later.svelte';
   import History from './History.svelte';
   import Processes from './Processes.svelte';
 
   const {
-    vps,
+    server,
     failing,
     load,
-  }: { vps: Vps; failing: readonly FailingAccount[]; load: VpsWithUsage['load'] | undefined } = $props();
+  }: { server: Server; failing: readonly FailingAccount[]; load: ServerWithUsage['load'] | undefined } = $props();
 
   const say = words.service;
   const own = $derived(failing.filter(({ stranger }) => !stranger));
@@ -23,13 +23,13 @@
 </script>
 
 {#if table.Component !== null}<table.Component accounts={own} />{/if}
-<History id={vps.id} />
-{#if load !== undefined && vps.state !== 'unknown'}
+<History id={server.id} />
+{#if load !== undefined && server.state !== 'unknown'}
   <Section title={say.processes}>
     <Processes
       processes={load?.processes ?? []}
       staleSince={load?.stale_since ?? null}
-      none={vps.state === 'stopped' ? words.vps.notRunning : say.noProcesses}
+      none={server.state === 'stopped' ? words.servers.notRunning : say.noProcesses}
     />
   </Section>
 {/if}

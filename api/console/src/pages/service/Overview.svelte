@@ -5,25 +5,25 @@
   import type { Alert } from '../../lib/dto';
   import { clock } from '../../state/clock.svelte';
   import { showsPast } from '../../state/past.svelte';
-  import type { Vps, VpsWithUsage } from '../compute/dto';
+  import type { Server, ServerWithUsage } from '../compute/dto';
   import { missingOf, phonesBack } from '../compute/phones-back';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
-  import Power from '../vps/Power.svelte';
+  import Power from '../servers/Power.svelte';
   import { polledPhones } from './phones';
   import Recent from './Recent.svelte';
   import { blockedAddresses, copies, counts, flaws, whyUnknown } from './verdict';
 
   /** `load` is undefined while only the list's row is known. `children` end the verdict. */
   const {
-    vps: reported,
+    server: reported,
     alerts,
     load,
     children,
   }: {
-    vps: Vps;
+    server: Server;
     alerts: readonly Alert[];
-    load: VpsWithUsage['load'] | undefined;
+    load: ServerWithUsage['load'] | undefined;
     children: Snippet;
   } = $props();
 
@@ -40,7 +40,7 @@
   });
 
   /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
-  const vps = $derived(
+  const server = $derived(
     phones.value?.complete
       ? {
           ...reported,
@@ -48,20 +48,20 @@
         }
       : reported,
   );
-  const copied = $derived(copies(vps, clock.now));
-  const back = $derived(vps.service.phones_back);
+  const copied = $derived(copies(server, clock.now));
+  const back = $derived(server.service.phones_back);
 </script>
 
 <section class="verdict" aria-label={say.title}>
   <div class="first">
-    <strong><Power {vps} {alerts} />{vps.state === 'stopping' ? '' : '.'}</strong>
-    {#if vps.wanted === 'running' && !showsPast()}{counts(vps.service)}
-      <span class="warn">{flaws(vps.service)}</span>{/if}
+    <strong><Power {server} {alerts} />{server.state === 'stopping' ? '' : '.'}</strong>
+    {#if server.wanted === 'running' && !showsPast()}{counts(server.service)}
+      <span class="warn">{flaws(server.service)}</span>{/if}
   </div>
-  {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(vps) !== ''}<p class="dim">
-      {whyUnknown(vps)}
+  {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(server) !== ''}<p class="dim">
+      {whyUnknown(server)}
     </p>{/if}
-  {#if !showsPast()}<Recent recent={vps.service.recent_calls} scope={{ vps: vps.id }} />{/if}
+  {#if !showsPast()}<Recent recent={server.service.recent_calls} scope={{ vps: server.id }} />{/if}
   {#if back !== null && !showsPast()}<p class={missingOf(back) > 0 ? 'warn' : 'dim'}>
       {say.sinceStart}
       {phonesBack(back)}
@@ -69,11 +69,11 @@
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
   {@render children()}
 </section>
-{#if troubles.Component !== null}<troubles.Component {vps} {alerts} phones={phones.value?.items ?? []} />{/if}
+{#if troubles.Component !== null}<troubles.Component {server} {alerts} phones={phones.value?.items ?? []} />{/if}
 
-{#if outages.Component !== null}<outages.Component vps={reported.id} isLastDay />{/if}
+{#if outages.Component !== null}<outages.Component server={reported.id} isLastDay />{/if}
 {#if figures.Component !== null && !showsPast()}<figures.Component
-    {vps}
+    {server}
     failing={phones.value?.failing ?? []}
     {load}
   />{/if}

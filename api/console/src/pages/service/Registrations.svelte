@@ -4,17 +4,17 @@
   import { route } from '../../state/route.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import Failing from './Failing.svelte';
   import { polledPhones } from './phones';
   import Recent from './Recent.svelte';
   import Served from './Served.svelte';
   import Trunks from './Trunks.svelte';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   const say = words.service;
-  const phones = polledPhones(() => `/vps/${vps.id}/phones`);
+  const phones = polledPhones(() => `/vps/${server.id}/phones`);
   $effect(() => phones.follow());
 
   const failing = $derived(phones.value?.failing ?? []);
@@ -24,14 +24,14 @@
   );
 </script>
 
-<div><Recent recent={vps.service.recent_calls} scope={{ vps: vps.id }} /></div>
+<div><Recent recent={server.service.recent_calls} scope={{ vps: server.id }} /></div>
 {#if isUrgent}<Failing accounts={failing} />{/if}
 <Section title={say.phones}>
   <Loading of={phones} />
   <Served list={phones.value} label={say.phones} />
 </Section>
 {#if !isUrgent}<Failing accounts={failing} />{/if}
-{#if vps.service.trunks.length > 0}<Trunks trunks={vps.service.trunks} />{/if}
+{#if server.service.trunks.length > 0}<Trunks trunks={server.service.trunks} />{/if}
 
 <style>
   div {

@@ -8,14 +8,14 @@
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
-  import type { TestCall, TestCalls, Vps } from '../compute/dto';
+  import type { TestCall, TestCalls, Server } from '../compute/dto';
   import { act, mayAct } from '../compute/writes';
   import TestCallForm from './TestCallForm.svelte';
 
-  const { vps }: { vps: Vps } = $props();
+  const { server }: { server: Server } = $props();
 
   const say = words.service.testCall;
-  const path = $derived(`/vps/${vps.id}/test-call`);
+  const path = $derived(`/vps/${server.id}/test-call`);
   const calls = new Polled<TestCalls>(() => path, { idleMs: 15_000 });
   $effect(() => calls.follow());
 
@@ -24,7 +24,7 @@
 
   async function call(): Promise<void> {
     isCalling = true;
-    await act(vps.name, say.made(vps.name), () => api.write('POST', path));
+    await act(server.name, say.made(server.name), () => api.write('POST', path));
     isCalling = false;
   }
 
@@ -52,7 +52,7 @@
   <Section title={say.title}>
     {#snippet actions()}
       {#if mayAct('vps.edit')}
-        {#if mode !== 'off' && vps.state === 'running'}
+        {#if mode !== 'off' && server.state === 'running'}
           <Act kind="small" refused={isCalling ? say.calling : null} onclick={call}>{say.call}</Act>
         {/if}
         <Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>
@@ -63,7 +63,7 @@
     {#if ofCopy !== null}<p class:warn={!ofCopy.works}>{verdict(ofCopy)}</p>{/if}
     <Facts facts={[...(last === null ? [] : figures(last)), [say.account, account], [say.echo, echo]]} />
   </Section>
-  {#if isAsked}<TestCallForm {vps} before={calls.value} onclose={() => (isAsked = false)} />{/if}
+  {#if isAsked}<TestCallForm {server} before={calls.value} onclose={() => (isAsked = false)} />{/if}
 {/if}
 
 <style>

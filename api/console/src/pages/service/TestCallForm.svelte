@@ -7,10 +7,10 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { TestCalls, Vps } from '../compute/dto';
+  import type { TestCalls, Server } from '../compute/dto';
   import { done } from '../compute/writes';
 
-  const { vps, before, onclose }: { vps: Vps; before: TestCalls; onclose: () => void } = $props();
+  const { server, before, onclose }: { server: Server; before: TestCalls; onclose: () => void } = $props();
 
   const say = words.service.testCall;
   const sending = new Sending();
@@ -19,14 +19,14 @@
 
   async function send(): Promise<void> {
     const body = wish.mode === 'account' ? wish : { mode: wish.mode };
-    if ((await sending.run(() => api.write('PUT', `/vps/${vps.id}/test-call`, body))) === null) return;
-    done(vps.name, words.compute.saved(vps.name));
+    if ((await sending.run(() => api.write('PUT', `/vps/${server.id}/test-call`, body))) === null) return;
+    done(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.accountOf(vps.name)}
+  title={say.accountOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}

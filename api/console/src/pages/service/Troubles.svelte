@@ -13,7 +13,7 @@
   import { may, mayInOwn } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Item from '../alerts/Item.svelte';
-  import type { Vps } from '../compute/dto';
+  import type { Server } from '../compute/dto';
   import { canBeTakenOver } from '../compute/readiness';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
@@ -21,38 +21,38 @@
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import { unblock as unblockOwn } from '../protection/unblock';
-  import { forms } from '../vps/asked.svelte';
-  import { isHeld } from '../vps/servers';
+  import { forms } from '../servers/asked.svelte';
+  import { isHeld } from '../servers/servers';
   import { blockedAddresses, causeOf, trunkTroubles } from './verdict';
 
   /** `alerts`: those that concern the server. */
-  const { vps, phones, alerts }: { vps: Vps; phones: readonly Phone[]; alerts: readonly Alert[] } = $props();
+  const { server, phones, alerts }: { server: Server; phones: readonly Phone[]; alerts: readonly Alert[] } = $props();
 
   /** The list of phones has the others. */
   const MAX_BLOCKED = 5;
   const say = words.service;
-  const refused = $derived(isHeld(vps) ? words.vps.busy : null);
+  const refused = $derived(isHeld(server) ? words.servers.busy : null);
   const blocked = $derived(blockedAddresses(phones).slice(0, MAX_BLOCKED));
-  const trunks = $derived(trunkTroubles(vps.service.trunks));
+  const trunks = $derived(trunkTroubles(server.service.trunks));
   const isHostDown = $derived(
-    !showsPast() && hosts.cluster?.hosts.some((host) => host.id === vps.host.id && !isHeard(host)),
+    !showsPast() && hosts.cluster?.hosts.some((host) => host.id === server.host.id && !isHeard(host)),
   );
   /** `unreachable` says more about a missing route, which no restart mends. */
-  const offNetwork = $derived(vps.off_network === 'not_routed' ? null : vps.off_network);
+  const offNetwork = $derived(server.off_network === 'not_routed' ? null : server.off_network);
   /** The kinds of alerts that an item below tells, with more to it. */
   const told = $derived<Record<string, boolean>>({
-    'host-inactive': vps.state === 'unknown',
-    'server-silent': vps.state === 'not_answering',
-    'server-off-network': vps.state === 'off_network' && offNetwork !== null,
-    'address-unreachable': vps.unreachable !== null,
-    'server-paused': vps.state === 'paused',
-    'server-keeps-ending': vps.state === 'keeps_ending' && vps.endings !== null,
-    'server-failed': vps.problem !== null && vps.state === 'failed',
+    'host-inactive': server.state === 'unknown',
+    'server-silent': server.state === 'not_answering',
+    'server-off-network': server.state === 'off_network' && offNetwork !== null,
+    'address-unreachable': server.unreachable !== null,
+    'server-paused': server.state === 'paused',
+    'server-keeps-ending': server.state === 'keeps_ending' && server.endings !== null,
+    'server-failed': server.problem !== null && server.state === 'failed',
     'phones-blocked': blocked.length > 0,
     'trunk-unregistered': trunks.length > 0,
   });
 
-  const isUnblocked = $derived(vps.service.blocked_addresses === 0 && !vps.service.failing.includes('block'));
+  const isUnblocked = $derived(server.service.blocked_addresses === 0 && !server.service.failing.includes('block'));
   const others = $derived(
     alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
   );
@@ -62,7 +62,7 @@
   });
   const unreachable = laterWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
   $effect(() => {
-    if (vps.unreachable) void unreachable.load();
+    if (server.unreachable) void unreachable.load();
   });
   const quiet = new Later(() => import('../alerts/Quiet.svelte'));
   $effect(() => {
@@ -70,7 +70,7 @@
   });
 
   async function unblock(address: string): Promise<void> {
-    if (!may('sip.block')) await loadWords(['own-protection']).then(() => unblockOwn(vps.partition, address));
+    if (!may('sip.block')) await loadWords(['own-protection']).then(() => unblockOwn(server.partition, address));
     else if (await addresses.unblock(address)) await refresh();
   }
 </script>
@@ -83,53 +83,53 @@
 {#if Object.values(told).includes(true)}
   <ul>
     {#if told['host-inactive']}
-      {@const what = (isHostDown ? say.hostDown : say.hostSilent)(vps.host.name)}
-      {@const { host, site, taken_at: at } = vps.recovery ?? { host: null, site: null, taken_at: null }}
+      {@const what = (isHostDown ? say.hostDown : say.hostSilent)(server.host.name)}
+      {@const { host, site, taken_at: at } = server.recovery ?? { host: null, site: null, taken_at: null }}
       <Item
         severity="critical"
         {what}
-        advice={vps.shared_with?.length
-          ? words.vps.shared.canGoOn
+        advice={server.shared_with?.length
+          ? words.servers.shared.canGoOn
           : host && at
             ? say.canGoOn(host.name, shortTime(at, clock.now))
             : site
               ? say.siteCanGoOn(site)
               : say.cannotGoOn}
       >
-        {#if vps.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[vps.failover.reason]}</p>
-        {:else if vps.failover && vps.fence === 'gateway'}<p>{say.failsOverIfSilent}</p>
-        {:else if vps.failover}<p>
-            {say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}
+        {#if server.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[server.failover.reason]}</p>
+        {:else if server.failover && server.fence === 'gateway'}<p>{say.failsOverIfSilent}</p>
+        {:else if server.failover}<p>
+            {say.failsOver(server.failover.not_before && shortTime(server.failover.not_before, clock.now))}
           </p>{/if}
         {#snippet actions()}
-          {#if !canBeTakenOver(vps)}<a class="button" href="/servers/{vps.id}?part=recovery">
+          {#if !canBeTakenOver(server)}<a class="button" href="/servers/{server.id}?part=recovery">
               {say.toBackups}
             </a>
           {:else if mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
-              onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}
+              onclick={() => (forms.open = { form: 'takeover', servers: [server] })}
             >
-              {words.vps.takeOver}
+              {words.servers.takeOver}
             </Act>{/if}
           {@render silence('host-inactive', what)}
         {/snippet}
       </Item>
     {/if}
-    {#if unreachable.Component !== null}<unreachable.Component {vps} {silence} />{/if}
+    {#if unreachable.Component !== null}<unreachable.Component {server} {silence} />{/if}
     {#if told['server-silent']}
       <Item
         severity="critical"
         what={say.silent}
-        advice="{say.silentMore} {vps.restart_when_silent ? say.restartsItself : ''}"
+        advice="{say.silentMore} {server.restart_when_silent ? say.restartsItself : ''}"
       >
         {#snippet actions()}
           {#if mayAct('vps.operate')}<Act
               kind="main"
               {refused}
-              onclick={() => (forms.open = { form: 'restart', vps })}
+              onclick={() => (forms.open = { form: 'restart', server })}
             >
-              {words.vps.restart}
+              {words.servers.restart}
             </Act>{/if}
           {@render silence('server-silent', say.silent)}
         {/snippet}
@@ -137,53 +137,53 @@
     {/if}
     {#if told['server-off-network'] && offNetwork !== null}
       {@const { what, advice } = say.offNetwork[offNetwork]}
-      {@const isOfHost = vps.off_network === 'lease_ended' || vps.off_network === 'uplink_down'}
+      {@const isOfHost = server.off_network === 'lease_ended' || server.off_network === 'uplink_down'}
       <Item severity="critical" {what} {advice}>
-        {#if vps.failover?.reason}<p>
+        {#if server.failover?.reason}<p>
             <strong>{say.failoverHeld}</strong>
-            {say.holds[vps.failover.reason]}
+            {say.holds[server.failover.reason]}
           </p>{/if}
         {#snippet actions()}
-          {#if vps.off_network === 'uplink_down' && mayAct('vps.takeover')}<Act
+          {#if server.off_network === 'uplink_down' && mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
-              onclick={() => (forms.open = { form: 'move', vps })}
+              onclick={() => (forms.open = { form: 'move', server })}
             >
-              {words.vps.move}
+              {words.servers.move}
             </Act>
-          {:else if isOfHost && canBeTakenOver(vps) && mayAct('vps.takeover')}<Act
+          {:else if isOfHost && canBeTakenOver(server) && mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
-              onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}
+              onclick={() => (forms.open = { form: 'takeover', servers: [server] })}
             >
-              {words.vps.takeOver}
+              {words.servers.takeOver}
             </Act>
           {:else if !isOfHost && mayAct('vps.operate')}<Act
               kind="main"
               {refused}
-              onclick={() => (forms.open = { form: 'restart', vps })}
+              onclick={() => (forms.open = { form: 'restart', server })}
             >
-              {words.vps.restart}
+              {words.servers.restart}
             </Act>{/if}
           {@render silence('server-off-network', what)}
         {/snippet}
       </Item>
     {/if}
     {#if told['server-paused']}
-      <Item severity="critical" what={say.paused} advice={say.pausedMore(vps.pool)}>
-        {#if vps.problem !== null}<p class="dim small"><Reason {...reasonOf(vps.problem)} /></p>{/if}
+      <Item severity="critical" what={say.paused} advice={say.pausedMore(server.pool)}>
+        {#if server.problem !== null}<p class="dim small"><Reason {...reasonOf(server.problem)} /></p>{/if}
         {#snippet actions()}
-          {#if may('host.read')}<a class="button main" href="/storage?host={vps.host.id}">
+          {#if may('host.read')}<a class="button main" href="/storage?host={server.host.id}">
               {say.toPool}
             </a>{/if}
           {@render silence('server-paused', say.paused)}
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-keeps-ending'] && vps.endings !== null}
-      {@const { count, cause_code: code, at, last_output: lines } = vps.endings}
+    {#if told['server-keeps-ending'] && server.endings !== null}
+      {@const { count, cause_code: code, at, last_output: lines } = server.endings}
       {@const what = say.keepsEnding(count, shortTime(at, clock.now))}
-      <Item severity="critical" {what} advice={say.cause(causeOf(vps.endings))}>
+      <Item severity="critical" {what} advice={say.cause(causeOf(server.endings))}>
         {#if lines.length > 0}<figure>
             <figcaption class="dim small">{say.lastOutput}</figcaption>
             <pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre>
@@ -192,21 +192,21 @@
           {#if code === 'out_of_memory' && mayAct('vps.edit')}<Act
               kind="main"
               {refused}
-              onclick={() => (forms.open = { form: 'edit', vps })}
+              onclick={() => (forms.open = { form: 'edit', server })}
             >
               {say.moreMemory}
             </Act>{/if}
-          {#if mayAct('vps.enter')}<a class="button" href="/servers/{vps.id}?part=output">
+          {#if mayAct('vps.enter')}<a class="button" href="/servers/{server.id}?part=output">
               {say.allOutput}
             </a>{/if}
           {@render silence('server-keeps-ending', what)}
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-failed'] && vps.problem !== null}
-      {@const what = words.alerts.kinds['server-failed'][0](vps.name, 1)}
+    {#if told['server-failed'] && server.problem !== null}
+      {@const what = words.alerts.kinds['server-failed'][0](server.name, 1)}
       <Item severity="critical" {what} advice="">
-        <p><Reason {...reasonOf(vps.problem)} /></p>
+        <p><Reason {...reasonOf(server.problem)} /></p>
         {#snippet actions()}{@render silence('server-failed', what)}{/snippet}
       </Item>
     {/if}
@@ -219,7 +219,7 @@
         {#snippet actions()}
           {#if mayInOwn('sip.read')}<a
               class="button"
-              href={may('sip.read') ? `/ip/${address}` : `/protection?partition=${vps.partition}`}
+              href={may('sip.read') ? `/ip/${address}` : `/protection?partition=${server.partition}`}
             >
               {say.why}
             </a>{/if}
@@ -241,8 +241,8 @@
     {/each}
   </ul>
 {/if}
-{#if vps.problem !== null && vps.state !== 'failed' && vps.state !== 'paused'}<p class="problem">
-    <Reason {...reasonOf(vps.problem)} />
+{#if server.problem !== null && server.state !== 'failed' && server.state !== 'paused'}<p class="problem">
+    <Reason {...reasonOf(server.problem)} />
   </p>{/if}
 {#if rows.Component !== null}<rows.Component alerts={others} isBrief />{/if}
 

@@ -5,7 +5,7 @@ import { duration } from '../../lib/countdown';
 import type { Phone, Service, Trunk } from '../../lib/dto';
 import { shortTime } from '../../lib/format';
 import { visible } from '../../lib/text';
-import type { Vps } from '../compute/dto';
+import type { Server } from '../compute/dto';
 
 /** A system that grants no more needs no advice. */
 const SHORT_REGISTRATION_SECONDS = 150;
@@ -66,7 +66,7 @@ export function trunkTroubles(trunks: readonly Trunk[]): { what: string; advice:
 }
 
 /** The likely reason for what is unknown of a running server; empty if all is known. */
-export function whyUnknown({ state, service, check, nics }: Vps): string {
+export function whyUnknown({ state, service, check, nics }: Server): string {
   const say = words.service.whyUnknown;
   const lacksCounts = service.phones === null || service.calls === null;
   if (state !== 'running' || (service.state !== 'unknown' && !lacksCounts)) return '';
@@ -77,12 +77,12 @@ export function whyUnknown({ state, service, check, nics }: Vps): string {
 
 /** `Copy 40 s old, backup checked at 02:41.` */
 export function copies(
-  { recovery, backup, shared_with }: Vps,
+  { recovery, backup, shared_with }: Server,
   now: number,
 ): { text: string; isBad: boolean } {
   const say = words.service;
   const age = recovery?.age_seconds ?? null;
-  const none = shared_with ? words.vps.shared.pool : say.noCopy;
+  const none = shared_with ? words.servers.shared.pool : say.noCopy;
   const copy = age === null ? none : (recovery?.late ? say.lateCopy : say.copy)(duration(age * 1000));
   return {
     text: `${copy}, ${backedUp(backup, now)}.`,
@@ -90,7 +90,7 @@ export function copies(
   };
 }
 
-function backedUp(backup: Vps['backup'], now: number): string {
+function backedUp(backup: Server['backup'], now: number): string {
   const say = words.service;
   if (backup === null) return say.noBackup;
   if (backup.checked_at === null || backup.passed === null)
@@ -109,7 +109,7 @@ export function causeOf({
   cause,
   cause_code: code,
   cause_number: number,
-}: NonNullable<Vps['endings']>): string {
+}: NonNullable<Server['endings']>): string {
   const texts: Record<string, ((number: number) => string) | undefined> = words.service.causes;
   return texts[code ?? '']?.(number ?? 0) ?? visible(cause);
 }

@@ -34,7 +34,7 @@
     {#if answer.skipped.length > 0}
       <p>{say.skipped}</p>
       <ul>
-        {#each answer.skipped as { vps, name, ...failure } (vps)}<li>
+        {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
             <strong><bdi>{visible(name)}</bdi></strong>
             <Reason {...reasonOf(failure)} />
           </li>{/each}

@@ -12,7 +12,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { HostStorage, Image, Started, Vps } from '../compute/dto';
+  import type { HostStorage, Image, Started, Server } from '../compute/dto';
   import { given } from '../compute/fields';
   import { began, done } from '../compute/writes';
 
@@ -39,7 +39,7 @@
   const customers = untrack(() =>
     [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'),
   );
-  const servers = new Polled<Page<Pick<Vps, 'name'>>>(() =>
+  const servers = new Polled<Page<Pick<Server, 'name'>>>(() =>
     image === null && may('vps.enter') ? '/vps-names' : null,
   );
   $effect(() => servers.follow());

@@ -49,7 +49,7 @@ import type { storage } from './storage';
 import type { tasks } from './tasks';
 import type { tokens } from './tokens';
 import type { users } from './users';
-import type { vps } from './vps';
+import type { servers } from './servers';
 
 export type Words = typeof common & {
   dashboard: typeof dashboard;
@@ -79,7 +79,7 @@ export type Words = typeof common & {
   tokens: typeof tokens;
   users: typeof users;
   compute: typeof compute;
-  vps: typeof vps;
+  servers: typeof servers;
   failover: typeof failover;
   guest: typeof guest;
   limits: typeof limits;

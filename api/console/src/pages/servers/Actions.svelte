@@ -1,0 +1,89 @@
+<!-- The buttons of a server: the one that fits its state, and the others in a menu. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import Act from '../../components/Act.svelte';
+  import More from '../../components/More.svelte';
+  import type { Server } from '../compute/dto';
+  import { mayAct } from '../compute/writes';
+  import { eject, forms, remove, start } from './asked.svelte';
+  import { fits, lampOf, mainVerb } from './health';
+  import { isHeld } from './servers';
+
+  interface Action {
+    key: string;
+    text: string;
+    isOffered: boolean;
+    run: () => unknown;
+  }
+
+  const { server, inRow = false }: { server: Server; inRow?: boolean } = $props();
+
+  const say = words.servers;
+  const refused = $derived(isHeld(server) ? say.busy : null);
+  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit' | 'export') => () =>
+    (forms.open = { form, server });
+  const all = $derived<Action[]>([
+    {
+      key: 'takeOver',
+      text: say.takeOver,
+      isOffered: mayAct('vps.takeover') && mainVerb(server) === 'takeOver',
+      run: () => (forms.open = { form: 'takeover', servers: [server] }),
+    },
+    {
+      key: 'start',
+      text: say.start,
+      isOffered: mayAct('vps.operate') && fits('start', server),
+      run: () => start(server),
+    },
+    { key: 'stop', text: say.stop, isOffered: mayAct('vps.operate') && fits('stop', server), run: ask('stop') },
+    {
+      key: 'restart',
+      text: say.restart,
+      isOffered: mayAct('vps.operate') && fits('restart', server),
+      run: ask('restart'),
+    },
+    {
+      key: 'eject',
+      text: say.machine.eject,
+      isOffered: mayAct('vps.edit') && Boolean(server.iso),
+      run: () => eject(server),
+    },
+    { key: 'clone', text: say.clone, isOffered: mayAct('vps.edit'), run: ask('clone') },
+    {
+      key: 'edit',
+      text: inRow ? say.rename : words.compute.edit,
+      isOffered: mayAct('vps.edit'),
+      run: ask(inRow ? 'rename' : 'edit'),
+    },
+    { key: 'move', text: say.move, isOffered: mayAct('vps.takeover'), run: ask('move') },
+    {
+      key: 'export',
+      text: words.compute.export,
+      isOffered: mayAct('vps.enter') && server.state !== 'unknown',
+      run: ask('export'),
+    },
+    { key: 'delete', text: say.delete, isOffered: mayAct('vps.edit'), run: () => remove(server) },
+  ]);
+  const offered = $derived(all.filter(({ isOffered }) => isOffered));
+  /** A restart ends calls and fixes neither a block nor a trunk, so a row offers it only for a silent server. */
+  const answers = $derived(server.state === 'running' && server.service.state !== 'silent');
+  const main = $derived(inRow && answers ? undefined : offered.find(({ key }) => key === mainVerb(server)));
+  const others = $derived(offered.filter((action) => action !== main));
+</script>
+
+{#snippet button({ text, run }: Action, kind?: 'main' | 'small' | 'item')}
+  <Act {...kind && { kind }} label={words.compute.named(text, server.name)} {refused} onclick={run}>{text}</Act>
+{/snippet}
+
+{#if main !== undefined}{@render button(
+    main,
+    inRow ? 'small' : main.key === 'restart' || main.key === 'stop' ? undefined : 'main',
+  )}
+{:else if inRow && (server.state === 'unknown' || mainVerb(server) === null || lampOf(server, []).tone === 'bad')}
+  <a class="button small" href="/servers/{server.id}" aria-label="{say.seeWhy}: {server.name}">{say.seeWhy}</a>
+{/if}
+{#if others.length > 0}
+  <More label={words.compute.menu(server.name)} inHead={!inRow}>
+    {#each others as action (action.key)}{@render button(action, 'item')}{/each}
+  </More>
+{/if}

@@ -1,0 +1,98 @@
+<!-- One more address of a server, or another one in place of an old one. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Card from '../compute/Card.svelte';
+  import type { Server, ServerAddress } from '../compute/dto';
+  import type { Link } from '../compute/link';
+  import Remark from '../compute/Remark.svelte';
+  import { given, refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
+  import { pathOf } from './asked.svelte';
+  import { MAX_CARDS, networksOf, placement } from './cards';
+  import { flawOf, readMac } from './mac';
+
+  const { server, old, onclose }: { server: Server; old: ServerAddress | null; onclose: () => void } = $props();
+
+  const say = words.servers;
+  const form = words.serverForms;
+  const shared = words.compute;
+  const sending = new Sending();
+  const wish = $state(untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })));
+  let link = $state.raw<Link | null>(null);
+
+  const { card, removed } = $derived(placement(server.nics, wish.network, link, old?.address ?? null));
+  const isNewCard = $derived(card === null && link !== null);
+  const isFull = $derived(isNewCard && server.nics.length >= MAX_CARDS);
+  const hasMac = $derived(isNewCard && !isFull && old === null);
+  const hint = $derived(
+    card !== null
+      ? form.onCard(card.name)
+      : isFull
+        ? form.cardsFull(MAX_CARDS)
+        : isNewCard
+          ? form.onNewCard
+          : '',
+  );
+
+  function mac(): string | null | undefined {
+    if (!hasMac || given(wish.mac) === undefined) return undefined;
+    return flawOf(wish.mac) === null ? readMac(wish.mac) : refuse('mac', form.unusableMac(wish.mac));
+  }
+
+  function write(): Promise<unknown> {
+    const body = { network: given(wish.network), address: given(wish.address) };
+    return old === null
+      ? api.write('POST', `/vps/${server.id}/addresses`, { ...body, mac: mac() })
+      : api.write('PUT', pathOf(server, old.address), body);
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(write)) === null) {
+      if (sending.problem?.code === 'address_in_use') sending.refuse('address', sending.message);
+      if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
+      return;
+    }
+    done(server.name, old === null ? form.addressAdded(server.name) : form.addressChanged(server.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={old === null ? form.addAddressTo(server.name) : say.changeAddress(old.address)}
+  submit={old === null ? shared.add : say.change}
+  refused={isFull ? hint : null}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Card
+    partition={server.partition}
+    usual={networksOf(server)}
+    {hint}
+    label={old === null ? shared.address : form.newAddress}
+    {sending}
+    bind:network={wish.network}
+    bind:address={wish.address}
+    bind:link
+  />
+  {#if hasMac}<Field
+      name="mac"
+      class="field mono"
+      autocapitalize="off"
+      label={say.mac}
+      hint={form.anyMac}
+      {sending}
+      bind:value={wish.mac}
+    />{/if}
+  <p>{say.addressApplies[server.engine]}</p>
+  {#if old !== null}<Remark>
+      {say.phonesLose(old.address)}
+      {removed === null ? '' : say.cardGoes(removed.name, removed.mac)}
+    </Remark>{/if}
+</DialogForm>

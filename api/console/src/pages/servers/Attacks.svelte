@@ -1,0 +1,88 @@
+<!-- The attacks on a server, and the rules in which it differs from the cluster. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Attack, Page, Rule } from '../../lib/dto';
+  import { Resource } from '../../state/resource.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import LatestAttacks from '../../components/LatestAttacks.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Server } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { mayAct } from '../compute/writes';
+  import { addressesOf } from './cards';
+  import RulesForm from './RulesForm.svelte';
+
+  const { server }: { server: Server } = $props();
+
+  const say = words.servers;
+  const addresses = $derived(addressesOf(server));
+  // The search of the attack log has no "or", so the page shows one address at a time.
+  const address = $derived(addresses.find((own) => own === route.params.get('to')) ?? server.address);
+  const attacks = new Resource<Page<Attack>>(() => '/attacks', {
+    params: () => ({ q: `to:${address}`, per: 10 }),
+    changedBy: (event) => event.kind === 'attack' && event.data.victim === address,
+  });
+  $effect(() => {
+    if (address !== null) return attacks.follow();
+  });
+
+  const own = $derived(
+    Object.entries(server.rules).map(([rule, mode]): [string, string] => [
+      words.rules[rule as Rule],
+      say.modes[mode],
+    ]),
+  );
+  let editing = $state(false);
+</script>
+
+{#if address === null}
+  <Nothing text={say.noCard} />
+{:else}
+  {#if addresses.length > 1}<div>
+      <Choice
+        name="to"
+        label={say.attacksOn}
+        shown
+        choices={addresses.map((value) => ({ value, text: value }))}
+      />
+    </div>{/if}
+  <Loading of={attacks} />
+  {#if attacks.value !== null}
+    <div><LatestAttacks attacks={attacks.value.items} /></div>
+    <p>
+      <a
+        href={may('sip.read')
+          ? `/attacks?q=${encodeURIComponent(`to:${address}`)}`
+          : `/protection?partition=${server.partition}`}
+      >
+        {say.allAttacks(attacks.value.total)}
+      </a>
+    </p>
+  {/if}
+{/if}
+
+<Section title={say.ownRules}>
+  {#snippet actions()}
+    {#if mayAct('vps.edit') && may('settings.edit')}<Act kind="small" onclick={() => (editing = true)}>
+        {say.changeRules}
+      </Act>{/if}
+  {/snippet}
+  {#if own.length === 0 && server.bad_registrations_per_minute === null}
+    <Nothing text={say.noRules} more={say.noRulesMore} />
+  {:else}
+    <Facts facts={[[say.badRegistrations, server.bad_registrations_per_minute?.toString()], ...own]} />
+  {/if}
+</Section>
+
+{#if editing}<RulesForm {server} onclose={() => (editing = false)} />{/if}
+
+<style>
+  div {
+    margin-block: 20px 8px;
+  }
+</style>

@@ -1,0 +1,151 @@
+<!-- The name of a server, or all its settings beside the storage that it uses. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Resource } from '../../state/resource.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { isProvider, sessions } from '../../state/session.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Server, ServerWithUsage } from '../compute/dto';
+  import { writeSize } from '../compute/units';
+  import { bytes, refuse, whole } from '../compute/fields';
+  import { done } from '../compute/writes';
+  import { readCpus, writeCpus } from './cpus';
+  import Exclusion from './Exclusion.svelte';
+  import { storageFacts } from './facts';
+  import ZoneField from './ZoneField.svelte';
+
+  const { server, onlyName, onclose }: { server: Server; onlyName: boolean; onclose: () => void } = $props();
+
+  const say = words.servers;
+  const form = words.serverForms;
+  const shared = words.compute;
+  const sending = new Sending();
+  const usage = new Resource<ServerWithUsage>(() => `/vps/${server.id}`);
+  $effect(() => {
+    if (!onlyName) return usage.follow();
+  });
+
+  const wish = $state(
+    untrack(() => ({
+      name: server.name,
+      memory: writeSize(server.memory_bytes),
+      cpus: writeCpus(server.cpus),
+      grace: String(server.grace_seconds),
+      priority: String(server.priority),
+      zone: server.time_zone ?? '',
+      exclusion: server.exclude_from_backup,
+      partition: server.partition,
+    })),
+  );
+  const partitions = isProvider() ? (sessions.me?.partitions ?? []) : [];
+
+  /** Only what differs, so that another user's change of the rest stays. */
+  function changes() {
+    const cpus = readCpus(wish.cpus, server.engine) ?? refuse('cpus', form.notCpus[server.engine](wish.cpus));
+    const before = { ...server, cpus: server.cpus ?? 0, time_zone: server.time_zone ?? '' };
+    const all = {
+      name: wish.name.trim(),
+      memory_bytes: bytes('memory', wish.memory),
+      cpus,
+      grace_seconds: whole('grace', wish.grace, 0, 600),
+      priority: whole('priority', wish.priority, 0, 1000),
+      time_zone: wish.zone.trim(),
+      exclude_from_backup: wish.exclusion,
+      partition: wish.partition,
+    };
+    return Object.fromEntries(
+      Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value),
+    );
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes()))) === null) return;
+    done(server.name, shared.saved(wish.name.trim()));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={shared.named(onlyName ? say.rename : shared.edit, server.name)}
+  submit={shared.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={shared.name}
+    hint={shared.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
+  {#if !onlyName}
+    <Field
+      name="memory"
+      label={shared.memory}
+      hint="{shared.sizeHint} {server.engine === 'qemu' ? form.atNextStart : form.memoryAtOnce}"
+      {sending}
+      bind:value={wish.memory}
+    />
+    <Field
+      name="cpus"
+      inputmode="decimal"
+      label={say.cpus}
+      hint="{form.cpusHint[server.engine]} {server.engine === 'qemu' ? form.atNextStart : form.atOnce}"
+      {sending}
+      bind:value={wish.cpus}
+    />
+    <Field
+      name="grace"
+      inputmode="numeric"
+      label={say.grace}
+      hint={form.graceHint}
+      {sending}
+      bind:value={wish.grace}
+    />
+    <Field
+      name="priority"
+      inputmode="numeric"
+      label={say.priority}
+      hint="{form.priorityHint} {isProvider() ? '' : form.priorityOfProvider}"
+      {sending}
+      bind:value={wish.priority}
+    />
+    {#if server.engine === 'lxc'}<ZoneField
+        hint="{form.timeZoneHint} {form.atOnce}"
+        {sending}
+        bind:value={wish.zone}
+      />{/if}
+    {#if partitions.length > 1}
+      <Select
+        label={shared.partition}
+        hint={wish.partition === server.partition ? '' : form.newOwner}
+        bind:value={wish.partition}
+      >
+        {#each partitions as name (name)}<option>{name}</option>{/each}
+      </Select>
+    {/if}
+    <Exclusion bind:value={wish.exclusion} />
+    <div>
+      <h3>{say.storage}</h3>
+      <Loading of={usage} />
+      {#if usage.value !== null}<Facts facts={storageFacts(usage.value)} />{/if}
+    </div>
+  {/if}
+</DialogForm>
+
+<style>
+  h3 {
+    margin: 0 0 -10px;
+    font-size: 14px;
+    font-weight: 600;
+  }
+</style>

@@ -1,0 +1,123 @@
+<!-- A copy of a server under another name and address. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { Resource } from '../../state/resource.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { may } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import Card from '../compute/Card.svelte';
+  import type { Job, Started, Server } from '../compute/dto';
+  import { isOnLink, type Link } from '../compute/link';
+  import { given } from '../compute/fields';
+  import { began } from '../compute/writes';
+  import { addressesOf } from './cards';
+  import Exclusion from './Exclusion.svelte';
+
+  const { server, onclose }: { server: Server; onclose: () => void } = $props();
+
+  const say = words.servers;
+  const form = words.serverForms;
+  const shared = words.compute;
+  const sending = new Sending();
+  const mayInclude = may('replication.edit') && may('host.read');
+  const jobs = new Resource<Page<Job>>(() => '/schedules');
+  $effect(() => {
+    if (mayInclude) return jobs.follow();
+  });
+
+  const wish = $state(
+    untrack(() => ({
+      name: `${server.name.slice(0, 25)}-clone`,
+      network: server.network ?? '',
+      address: '',
+      replicate: '',
+      start: true,
+      withTrunks: false,
+    })),
+  );
+  let exclusion = $state<Server['exclude_from_backup']>('never');
+  let link = $state.raw<Link | null>(null);
+
+  const replications = $derived((jobs.value?.items ?? []).filter(({ kind }) => kind === 'replication'));
+  const anyway = $derived(
+    replications
+      .filter((job) => job.selection === 'all' || job.partition === server.partition)
+      // Such a job selects only the servers that get the defaults.
+      .filter((job) => !job.follows_defaults || server.replication_jobs.includes(job.name))
+      .map(({ name }) => name),
+  );
+  const hint = $derived(
+    anyway.length > 0
+      ? form.includedAnyway(anyway.join(', '))
+      : jobs.value !== null && replications.length === 0
+        ? form.noJob
+        : '',
+  );
+  const first = $derived(server.nics[0]);
+  const leavesLink = $derived(
+    first !== undefined && first.addresses.length > 1 && link !== null && !isOnLink(first, link),
+  );
+
+  async function send(): Promise<void> {
+    const body = {
+      name: wish.name.trim(),
+      network: given(wish.network),
+      address: given(wish.address),
+      replicate: given(wish.replicate),
+      exclude_from_backup: exclusion,
+      start: wish.start,
+      ...(wish.withTrunks && { with_trunks: true }),
+    };
+    const started = await sending.run(() => api.write<Started>('POST', `/vps/${server.id}/clone`, body));
+    if (started === null) return;
+    began(body.name, 'clone', started);
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={shared.named(say.clone, server.name)}
+  submit={say.clone}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <p>{form.basedOn} <strong>{server.name}</strong></p>
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={shared.name}
+    hint={shared.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
+  <Card
+    partition={server.partition}
+    usual={server.network === null ? [] : [server.network]}
+    {sending}
+    bind:network={wish.network}
+    bind:address={wish.address}
+    bind:link
+  />
+  {#if addressesOf(server).length > 1}<p>{leavesLink ? form.cloneElsewhere : form.cloneAddresses}</p>{/if}
+  {#if mayInclude}
+    <Select label={form.include} {hint} bind:value={wish.replicate}>
+      <option value="">{anyway.length > 0 ? form.noFurtherJob : form.notIncluded}</option>
+      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_auto: isAuto, to_site: site } (name)}<option
+          value={name}
+        >
+          {name} → {site ?? (isAuto ? form.anyHost : to?.name)}
+        </option>{/each}
+    </Select>
+  {/if}
+  <Exclusion bind:value={exclusion} />
+  <Check label={shared.withTrunks} bind:checked={wish.withTrunks} />
+  <Check label={form.startNow} bind:checked={wish.start} />
+</DialogForm>

@@ -1,0 +1,137 @@
+<!-- The network cards of a server, each with its addresses, its forwards and its inbound ports. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Nic, Server, ServerAddress } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { ownNetworks } from '../compute/own-networks';
+  import Remark from '../compute/Remark.svelte';
+  import { mayAct } from '../compute/writes';
+  import { Later } from '../dashboard/later.svelte';
+  import Forwards from '../routing/Forwards.svelte';
+  import { forms, removeAddress } from './asked.svelte';
+  import { addressesOf, MAX_ADDRESSES } from './cards';
+  import { isHeld } from './servers';
+
+  const { server }: { server: Server } = $props();
+
+  const say = words.servers;
+  const shared = words.compute;
+  const networks = ownNetworks();
+  $effect(() => networks.follow());
+  const inbound = new Later(() => import('../routing/Inbound.svelte'));
+  $effect(() => void inbound.load());
+
+  const count = $derived(addressesOf(server).length);
+  const refused = $derived(isHeld(server) ? say.busy : null);
+  const ask = (old: ServerAddress | null) => () => (forms.open = { form: 'address', server, old });
+</script>
+
+{#snippet addresses(card: Nic)}
+  <table class="rows" aria-label={say.addressesOn(card.name)}>
+    <thead>
+      <tr>
+        <th>{shared.address}</th><th>{shared.network}</th><th>
+          <span class="unseen">{words.blocks.actions}</span>
+        </th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each card.addresses as own (own.address)}
+        <tr>
+          <th scope="row" class="wide">
+            <span class="mono">{own.address}</span>
+            {#if count > 1 && own.address === server.address}<span class="dim small">{say.primary}</span>{/if}
+          </th>
+          <td class="network" data-label={shared.network}>{own.network}</td>
+          <td class="act">
+            {#if mayAct('vps.edit')}
+              <Act kind="small" label={say.changeAddress(own.address)} {refused} onclick={ask(own)}>
+                {say.change}
+              </Act>
+              <Act
+                kind="small"
+                label={say.removeAddress(own.address)}
+                {refused}
+                onclick={() => removeAddress(server, own.address)}
+              >
+                {shared.remove}
+              </Act>
+            {/if}
+          </td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+{/snippet}
+
+<div class="cards">
+  {#each server.nics as card, place (card.name)}
+    <!-- The host reads back and changes the MAC address of the first card only. -->
+    {@const running = place === 0 ? server.running_mac : null}
+    <Section title={say.card(card.name)}>
+      {#snippet actions()}
+        {#if place === 0 && mayAct('vps.edit') && networks.owns(server.network)}<Act
+            kind="small"
+            onclick={() => (forms.open = { form: 'mac', server })}
+          >
+            {say.changeMac}
+          </Act>{/if}
+      {/snippet}
+      <div class="facts">
+        <Facts
+          facts={[
+            [say.mac, card.mac],
+            [say.runningMac, running],
+            [say.bridge, card.bridge],
+          ]}
+        />
+      </div>
+      {#if running !== null && running !== card.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}
+      {@render addresses(card)}
+    </Section>
+  {:else}
+    <Nothing text={say.noCard} />
+  {/each}
+  {#if mayAct('vps.edit')}<p>
+      <Act
+        refused={refused ?? (count >= MAX_ADDRESSES ? say.addressesFull(MAX_ADDRESSES) : null)}
+        onclick={ask(null)}
+      >
+        {say.addAddress}
+      </Act>
+    </p>{/if}
+  {#if count > 0}<p class="dim">{say.macKept}</p>{/if}
+  <Forwards {server} {refused} />
+  {#if inbound.Component !== null}<inbound.Component {server} />{/if}
+</div>
+
+<style>
+  .cards {
+    max-width: 860px;
+  }
+
+  .facts {
+    margin-block: -12px 8px;
+  }
+
+  p {
+    margin-top: 16px;
+  }
+
+  /* On a phone, the buttons share its line. */
+  .network {
+    flex: 1;
+  }
+
+  /* The columns of all cards line up. */
+  thead th:first-child {
+    width: 45%;
+  }
+
+  thead th:last-child {
+    width: 25%;
+  }
+</style>

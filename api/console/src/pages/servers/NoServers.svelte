@@ -1,0 +1,22 @@
+<!-- Stands for the empty list of servers, and says what the hosts lack for the first one. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { showsPast } from '../../state/past.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { Templates } from '../compute/dto';
+  import Missing from '../compute/Missing.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+
+  const say = words.servers;
+  const templates = new Polled<Templates>(() => (showsPast() ? null : '/templates'));
+  $effect(() => templates.follow());
+</script>
+
+<Nothing text={say.none} more={say.noneMore} />
+{#if !showsPast()}<Loading of={templates} />{/if}
+{#if templates.value?.missing}
+  <Missing lack={templates.value.missing} about={say.notReady} />
+  {#if may('host.read')}<p><a href="/storage">{say.seeStorage}</a></p>{/if}
+{/if}

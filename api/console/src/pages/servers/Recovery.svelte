@@ -1,0 +1,102 @@
+<!-- The recovery points and backups of a server, and the ways to another host. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Page } from '../../lib/dto';
+  import { fullTime, shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { isProvider, may, reachesAll } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import BackupList from '../compute/BackupList.svelte';
+  import type { Dataset, Point, Server } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import Points from '../compute/Points.svelte';
+  import { mayAct } from '../compute/writes';
+  import Age from './Age.svelte';
+  import { drill, forms } from './asked.svelte';
+
+  const { server }: { server: Server } = $props();
+
+  const say = words.servers;
+  const all = new Polled<Page<Point>>(() => `/vps/${server.id}/points${api.query({ per: 200 })}`, {
+    isBusy: () => server.task !== null,
+  });
+  const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
+  $effect(() => all.follow());
+  $effect(() => datasets.follow());
+
+  // Bases only serve the next incremental copy.
+  const points = $derived(
+    (all.value?.items ?? []).filter(({ kind }) => kind === 'replica' || kind === 'diverged'),
+  );
+  const isElsewhere = (point: Point) => point.kind === 'replica' && point.host.id !== server.host.id;
+  const newest = $derived(points.find(isElsewhere));
+  const sites = $derived(server.recovery?.copied_to_sites ?? []);
+  const former = $derived(server.former_host?.name);
+  const jobs = $derived<[string, string][]>([
+    [say.replicatedBy, server.replication_jobs.join(', ') || say.noJobs],
+    [say.copiedTo, [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
+    [say.backedUpBy, server.backup_jobs.join(', ') || say.noJobs],
+  ]);
+</script>
+
+<Facts
+  facts={[
+    ...(isProvider() ? jobs : []),
+    [say.exclude, say.exclusions[server.exclude_from_backup]],
+    [say.drilled, server.drilled_at === null ? say.notYet : shortTime(server.drilled_at, clock.now)],
+  ]}
+/>
+
+<Section title={say.points}>
+  {#snippet actions()}
+    {#if mayAct('vps.takeover')}
+      {#if newest !== undefined}<Act kind="small" onclick={() => drill(server, newest.host.id)}>
+          {say.drillOn(newest.host.name)}
+        </Act>{/if}
+      {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', server })}>
+          {say.failBackTo(former)}
+        </Act>{/if}
+    {/if}
+  {/snippet}
+  <Loading of={all} />
+  {#if points.length > 0 || sites.length > 0}<p><Age recovery={server.recovery} /></p>{/if}
+  {#each sites as site (site)}
+    <p>
+      {say.pointsAt(site)}
+      {#if may('host.read') && reachesAll()}<a href="/sites/{site}?part=points">{say.toSite(site)}</a>{/if}
+    </p>
+  {/each}
+  {#if points.length > 0}
+    {#if mayAct('vps.takeover')}<p class="dim small about">{say.drillMore}</p>{/if}
+    <Points {points} label={say.points}>
+      {#snippet more(point)}
+        {#if mayAct('vps.takeover') && isElsewhere(point)}
+          <Act
+            kind="small"
+            label={words.compute.named(say.takeOver, fullTime(point.taken_at))}
+            onclick={() => (forms.open = { form: 'takeover', servers: [server], point })}
+          >
+            {say.takeOver}
+          </Act>
+        {/if}
+      {/snippet}
+    </Points>
+  {:else if server.shared_with?.length}<p>{say.shared.canGoOn}</p>
+  {:else if all.value !== null && sites.length === 0}
+    <Nothing text={say.noPoints} more={say.noPointsMore} />
+    {#if may('host.read')}<p><a href="/replication">{say.toReplication}</a></p>{/if}
+  {/if}
+</Section>
+
+<BackupList server={server.id} datasets={datasets.value?.items ?? []} />
+
+<style>
+  .about {
+    margin-block: 4px 10px;
+  }
+</style>

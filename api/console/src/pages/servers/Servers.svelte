@@ -1,0 +1,125 @@
+<!-- The virtual servers that the user reaches, what is wrong with them, and their tasks. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import { words } from '../../words';
+  import { query } from '../../lib/api';
+  import { showsPast } from '../../state/past.svelte';
+  import { route } from '../../state/route.svelte';
+  import { isProvider, may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import More from '../../components/More.svelte';
+  import { concerns } from '../alerts/concerns';
+  import { openAlerts } from '../alerts/open';
+  import type { ServerList } from '../compute/dto';
+  import { Searched } from '../compute/searched.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { mayAct } from '../compute/writes';
+  import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
+  import { forms } from './asked.svelte';
+  import Filters from './Filters.svelte';
+  import { getPage } from './known';
+  import OpenForm from './OpenForm.svelte';
+  import { filterOf, isAtWork, PER } from './servers';
+
+  /** With a partition, the list is a part of that customer's page. */
+  const { partition }: { partition?: string } = $props();
+
+  /** A customer takes so many in at a glance, without search, chips or ticks. */
+  const FEW = 3;
+  const say = words.servers;
+  const filter = $derived(filterOf(route.params, partition));
+  const filterQuery = $derived(query(filter));
+  const servers = new Searched<ServerList>(
+    () =>
+      `/vps${query({ ...filter, sort: route.params.get('sort') ?? 'trouble', page: pageIn('page'), per: PER })}`,
+    { fetch: getPage, isBusy: ({ items }) => items.some(isAtWork) },
+  ).show(({ id }) => id);
+  const list = $derived(servers.shown);
+  const ids = $derived(list?.items.map(({ id }) => id) ?? []);
+  const open = openAlerts(() => (ids.length === 0 ? null : { vps: ids.toSorted().join() }));
+  $effect(() => open.follow());
+
+  const isWhole = $derived(partition !== undefined || filterQuery === '');
+  const isEmpty = $derived(isWhole && servers.value?.total === 0);
+  const isPlain = $derived(!isProvider() && isWhole && (list?.total ?? 0) <= FEW);
+  const alerts = $derived(open.value ?? []);
+  /** The provider has all alerts on the overview, and here those of one customer. A dead host has its own remark. */
+  const told = $derived(
+    may('sip.read') && !partition && !route.params.has('customer')
+      ? []
+      : alerts.filter(
+          (alert) => alert.subject.type !== 'host' && list?.items.some((server) => concerns(alert, server)),
+        ),
+  );
+
+  const table = new Later(() => import('./Table.svelte'));
+  $effect(() => void table.load());
+  const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const none = laterWithTexts(() => import('./NoServers.svelte'), 'readiness');
+  const batches = laterWithTexts(() => import('./Batches.svelte'), 'batches');
+  const stranded = new Later(() => import('./Stranded.svelte'));
+  const deleted = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
+  const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
+  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  $effect(() => {
+    if (!isProvider() && !partition) void outages.load();
+  });
+  $effect(() => {
+    if (list !== null && !partition && isProvider()) void tasks.load();
+    if (list !== null && !isPlain && !isEmpty) void batches.load();
+    if (isEmpty) void none.load();
+    if (list !== null) void deleted.load();
+    if (list?.counts.down) void stranded.load();
+    if (told.length > 0) void rows.load();
+  });
+</script>
+
+{#if !partition}
+  <Head title={words.titles.servers} about={list === null ? '' : words.compute.servers(list.total)}>
+    {#if mayAct('vps.edit') && !isProvider() && !isEmpty}
+      <!-- A customer seldom needs a further server. -->
+      <More label={words.compute.menu(words.titles.servers)} inHead>
+        <Act kind="item" onclick={() => (forms.open = { form: 'create' })}>{say.add}</Act>
+        <Act kind="item" onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+      </More>
+    {:else if mayAct('vps.edit')}
+      <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+      <Act {...list?.counts.down ? {} : { kind: 'main' }} onclick={() => (forms.open = { form: 'create' })}>
+        <Plus size={16} strokeWidth={1.75} />{say.add}
+      </Act>
+    {/if}
+  </Head>
+{/if}
+
+{#if !partition && !isEmpty && !isPlain}<Filters counts={list?.counts} />{/if}
+{#if list === null || servers.problem !== null}<Loading of={servers} />{/if}
+{#if isEmpty}
+  {#if none.Component !== null}<none.Component />{/if}
+{:else if list !== null}
+  {#if stranded.Component !== null && list.counts.down > 0}<stranded.Component
+      {filter}
+      down={list.counts.down}
+    />{/if}
+  {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!partition} />{/if}
+  {#if open.problem !== null}<Loading of={open} />{/if}
+  {#if rows.Component !== null}<rows.Component alerts={told} isBrief />{/if}
+  <div aria-busy={servers.isStale || table.Component === null}>
+    {#if list.total === 0}<p>{words.blocks.nothing}</p>
+    {:else if table.Component !== null}<table.Component
+        {list}
+        {filterQuery}
+        {alerts}
+        {isPlain}
+        isOfCustomer={partition !== undefined}
+      />{/if}
+    <Turn name="page" total={list.total} per={PER} isStale={servers.isStale} />
+  </div>
+{/if}
+
+{#if outages.Component !== null}<outages.Component isLastDay />{/if}
+{#if deleted.Component !== null}<deleted.Component kind="servers" {partition} />{/if}
+{#if tasks.Component !== null}<tasks.Component per={5} />{/if}
+<OpenForm />

@@ -1,0 +1,77 @@
+<!-- What can be done with the ticked servers. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Privilege } from '../../lib/dto';
+  import { attempt } from '../../state/attempt';
+  import { may } from '../../state/session.svelte';
+  import { toasts } from '../../state/toasts.svelte';
+  import Act from '../../components/Act.svelte';
+  import Selected from '../../components/Selected.svelte';
+  import type { Batch, Server, ServerName } from '../compute/dto';
+  import { laterWithTexts } from '../guest/later';
+  import { forms } from './asked.svelte';
+  import { fitting } from './health';
+  import type { Ticked } from './ticked.svelte';
+
+  /** `picked`: the ticked rows of this page. `total`: the servers that match. */
+  const { selection, picked, total }: { selection: Ticked; picked: readonly Server[]; total: number } = $props();
+
+  type Action = Batch['action'] | 'takeOver';
+  const ACTIONS: [Action, Privilege][] = [
+    ['start', 'vps.operate'],
+    ['stop', 'vps.operate'],
+    ['restart', 'vps.operate'],
+    ['move', 'vps.takeover'],
+    ['replicate', 'replication.edit'],
+    ['backup', 'replication.edit'],
+    ['update', 'vps.enter'],
+    ['takeOver', 'vps.takeover'],
+  ];
+  const say = words.batches;
+  const form = laterWithTexts(() => import('./BatchForm.svelte'), 'failover');
+  let asked = $state.raw<{
+    action: Batch['action'];
+    servers: readonly ServerName[];
+    moved: readonly Server[];
+  } | null>(null);
+  $effect(() => void form.load());
+
+  const count = $derived(selection.servers.length);
+  const isInSight = $derived(picked.length === count);
+
+  /** The host decides about servers on other pages, whose states are not known here. */
+  function serversFor(action: Action): readonly ServerName[] {
+    const fitsAll = action === 'move' || action === 'replicate' || action === 'backup';
+    return isInSight && !fitsAll
+      ? fitting(action === 'update' ? 'restart' : action, picked)
+      : selection.servers;
+  }
+
+  async function ask(action: Action): Promise<void> {
+    // These forms warn of what each server would lose on another host.
+    const changesHost = action === 'move' || action === 'takeOver';
+    const moved = !changesHost ? [] : isInSight ? picked : await attempt(action, () => selection.fetch());
+    if (moved === null) return;
+    const able = fitting('takeOver', moved);
+    if (action !== 'takeOver') asked = { action, servers: serversFor(action), moved };
+    else if (able.length > 0) forms.open = { form: 'takeover', servers: able };
+    else toasts.complain(action, say.fitsNone);
+  }
+</script>
+
+<Selected {selection} {count}>
+  {#if count < total}
+    <Act kind="small" onclick={() => attempt('selection', () => selection.allThatMatch())}>
+      <strong>{say.selectAll(total)}</strong>
+    </Act>
+  {/if}
+  {#each ACTIONS.filter(([, privilege]) => may(privilege)) as [action] (action)}
+    {@const fit = serversFor(action).length}
+    <Act kind="small" refused={fit === 0 ? say.fitsNone : null} onclick={() => ask(action)}>
+      {say.buttons[action]}{fit === count ? '' : ` (${fit})`}
+    </Act>
+  {/each}
+</Selected>
+{#if asked !== null && form.Component !== null}
+  <form.Component {...asked} onstarted={() => selection.clear()} onclose={() => (asked = null)} />
+{/if}

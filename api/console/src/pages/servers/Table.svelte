@@ -1,0 +1,102 @@
+<!-- A page of servers, of which some can be ticked. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Alert } from '../../lib/dto';
+  import { showsPast } from '../../state/past.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import Pick from '../../components/Pick.svelte';
+  import SortHead from '../../components/SortHead.svelte';
+  import type { Server, ServerList } from '../compute/dto';
+  import { mayAct } from '../compute/writes';
+  import { laterWithTexts } from '../guest/later';
+  import Row from './Row.svelte';
+  import { Ticked } from './ticked.svelte';
+
+  interface Props {
+    list: ServerList;
+    filterQuery: string;
+    alerts: readonly Alert[];
+    /** Without ticks. */
+    isPlain: boolean;
+    isOfCustomer: boolean;
+  }
+
+  const { list, filterQuery, alerts, isPlain, isOfCustomer }: Props = $props();
+
+  const say = words.servers;
+  const shared = words.compute;
+  const several = laterWithTexts(() => import('./Several.svelte'), 'batches');
+
+  /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
+  const selection = $derived(new Ticked(filterQuery));
+  const rows = $derived(list.items);
+  const keys = $derived(rows.map(({ id }) => id));
+  const picked = $derived(rows.filter(({ id }) => selection.has(id)));
+  const mayPick = $derived(
+    !isPlain && (['vps.operate', 'vps.takeover', 'replication.edit'] as const).some(mayAct),
+  );
+  const hasCustomer = $derived(!isOfCustomer && (sessions.me?.partitions.length ?? 0) > 1);
+  $effect(() => selection.see(rows));
+  $effect(() => {
+    if (picked.length > 0) void several.load();
+  });
+</script>
+
+{#snippet pick({ id, name }: Server)}<Pick {selection} key={id} {keys} {name} />{/snippet}
+
+<table class="rows" aria-label={words.titles.servers}>
+  <thead>
+    <tr>
+      {#if mayPick}<td class="pick">
+          <input
+            type="checkbox"
+            data-pick-all
+            aria-label={words.blocks.selectAll}
+            checked={picked.length === keys.length}
+            indeterminate={picked.length > 0 && picked.length < keys.length}
+            onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
+          />
+        </td>{/if}
+      <SortHead by="name">{shared.server}</SortHead>
+      <SortHead by="trouble" usual="trouble">{shared.state}</SortHead>
+      {#if !showsPast()}
+        <SortHead by="phones" first="desc" class="number">{say.phones}</SortHead>
+        <SortHead by="calls" first="desc" class="number">{say.calls}</SortHead>
+      {/if}
+      {#if hasCustomer}<SortHead by="partition">{say.customer}</SortHead>{/if}
+      {#if may('host.read')}<SortHead by="host">{shared.host}</SortHead>{/if}
+      <SortHead by="copy" first="desc">{say.copy}</SortHead>
+      <SortHead by="backup" first="desc">{say.backup}</SortHead>
+      <th><span class="unseen">{words.blocks.actions}</span></th>
+    </tr>
+  </thead>
+  <tbody>
+    {#each rows as server (server.id)}<Row {server} {alerts} {hasCustomer} pick={mayPick ? pick : null} />{/each}
+  </tbody>
+</table>
+{#if several.Component !== null}<several.Component {selection} {picked} total={list.total} />{/if}
+
+<style>
+  input {
+    width: 16px;
+    height: 16px;
+    margin: 0;
+    vertical-align: text-bottom;
+  }
+
+  .pick {
+    width: 26px;
+  }
+
+  @media (min-width: 721px) {
+    .rows :global(tr .number + .number) {
+      padding-inline-end: 32px;
+    }
+  }
+
+  @media (max-width: 720px) {
+    input {
+      display: none;
+    }
+  }
+</style>

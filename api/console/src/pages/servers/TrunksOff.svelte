@@ -1,0 +1,27 @@
+<!-- Says that a server's trunks are off or serve only its home, and switches them on. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { questions } from '../../state/questions.svelte';
+  import Act from '../../components/Act.svelte';
+  import type { Server } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { act, mayAct } from '../compute/writes';
+
+  const { server }: { server: Server } = $props();
+
+  const say = $derived(server.trunks === 'home' ? words.servers.homeOnly : words.servers);
+
+  async function switchOn(): Promise<void> {
+    const title = words.compute.named(say.trunksOn, server.name);
+    if (!(await questions.ask({ title, text: say.trunksOnText, yes: say.trunksOn }))) return;
+    await act(server.name, words.compute.saved(server.name), () =>
+      api.write('PATCH', `/vps/${server.id}`, { trunks: 'on' }),
+    );
+  }
+</script>
+
+<Remark>
+  {say.trunksOff}
+  {#if mayAct('vps.edit')}<Act kind="small" onclick={switchOn}>{say.trunksOn}</Act>{/if}
+</Remark>

@@ -1,0 +1,101 @@
+/** The open form about a server, and the actions that need none. */
+
+import { words } from '../../words';
+import * as api from '../../lib/api';
+import { attempt } from '../../state/attempt';
+import { questions } from '../../state/questions.svelte';
+import { route } from '../../state/route.svelte';
+import type { Created, Point, Started, Server, ServerAddress } from '../compute/dto';
+import { act, began } from '../compute/writes';
+import { addressesOf, cardOfOnly } from './cards';
+
+export type Asked =
+  | { form: 'create' }
+  | { form: 'import' }
+  | {
+      form:
+        | 'clone'
+        | 'rename'
+        | 'move'
+        | 'failback'
+        | 'stop'
+        | 'restart'
+        | 'edit'
+        | 'mac'
+        | 'export'
+        | 'password';
+      server: Server;
+    }
+  | { form: 'address'; server: Server; old: ServerAddress | null }
+  | { form: 'takeover'; servers: readonly Server[]; point?: Point };
+
+/** The SIP accounts of a telephone system that has just been created. */
+export interface NewAccounts {
+  name: string;
+  server: string | null;
+  accounts: Created['accounts'];
+  echo: string | null;
+}
+
+class Forms {
+  /** Accounts that the user has not confirmed yet. They outlive their form and their page, since the host cannot repeat them. */
+  accounts = $state.raw<NewAccounts[]>([]);
+  open = $state.raw<Asked | null>(null);
+  /** When the grace time ends of each server that this browser has stopped. */
+  deadlines = $state<Record<string, number>>({});
+}
+
+export const forms = new Forms();
+
+export function start({ id, name }: Server): Promise<void> {
+  delete forms.deadlines[id];
+  return act(name, words.servers.starts(name), () => api.write('POST', `/vps/${id}/start`));
+}
+
+export const eject = ({ id, name }: Server): Promise<void> =>
+  act(name, words.servers.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
+
+export async function remove({ id, name }: Server): Promise<void> {
+  const say = words.servers;
+  if (
+    !(await questions.ask({
+      title: words.compute.named(say.delete, name),
+      text: say.deleteMore,
+      yes: say.delete,
+      typed: name,
+    }))
+  )
+    return;
+  const started = await attempt(name, () => api.write<Started>('DELETE', `/vps/${id}`));
+  if (started === null) return;
+  if (route.path !== '/servers') route.go('/servers');
+  began(name, 'delete', started);
+}
+
+export const pathOf = ({ id }: Server, address: string): string =>
+  `/vps/${id}/addresses/${encodeURIComponent(address)}`;
+
+export async function removeAddress(server: Server, address: string): Promise<void> {
+  const say = words.servers;
+  const card = cardOfOnly(server.nics, address);
+  const effects = [
+    say.phonesLose(address),
+    card && say.cardGoes(card.name, card.mac),
+    addressesOf(server).length === 1 && say.lastAddress,
+    say.addressApplies[server.engine],
+  ];
+  if (
+    !(await questions.ask({
+      title: say.removeAddress(address),
+      text: effects.filter(Boolean).join(' '),
+      yes: words.compute.remove,
+    }))
+  )
+    return;
+  await act(server.name, words.compute.removed(address), () => api.write('DELETE', pathOf(server, address)));
+}
+
+export async function drill({ id, name }: Server, to: string): Promise<void> {
+  const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/drill`, { to }));
+  if (started !== null) began(name, 'drill', started);
+}

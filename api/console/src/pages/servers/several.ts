@@ -1,0 +1,29 @@
+/** An action on several servers that is too urgent to wait for its turn in a batch. */
+
+import { words } from '../../words';
+import { Problem } from '../../lib/problem';
+import { visible } from '../../lib/text';
+import { refresh } from '../../state/polled.svelte';
+import { toasts } from '../../state/toasts.svelte';
+import type { Server } from '../compute/dto';
+
+/** Asks for each server in turn: a refusal does not keep the others back. Returns the refusals by the server's id. */
+export async function forEach(
+  verb: keyof typeof words.servers.several,
+  servers: readonly Server[],
+  write: (server: Server) => Promise<unknown>,
+): Promise<Map<string, string>> {
+  const refusals = new Map<string, string>();
+  for (const server of servers) {
+    try {
+      await write(server);
+    } catch (problem) {
+      if (!(problem instanceof Problem)) throw problem;
+      refusals.set(server.id, `${server.name}: ${visible(problem.message)}`);
+    }
+  }
+  const accepted = servers.length - refusals.size;
+  if (accepted > 0) toasts.say(verb, words.compute.began(words.servers.several[verb](accepted)));
+  void refresh();
+  return refusals;
+}
