@@ -2,12 +2,12 @@ import { defineConfig } from '@playwright/test';
 import base from './playwright.config.ts';
 
 // The other tests may run at the same time: they have their own folder and session.
-const RESULTS = 'vps/test-results';
+const RESULTS = 'servers/test-results';
 process.env['PALISADE_RESULTS'] = RESULTS;
 
 /** The tests in `vps`, for hosts that run containers. README.md says what the cluster must have. */
 export default defineConfig(base, {
-  testDir: 'vps',
+  testDir: 'servers',
   expect: { timeout: 60_000 },
   timeout: 240_000,
   // Each test builds on the one before.
