@@ -13,7 +13,7 @@ import ShieldBan from '@lucide/svelte/icons/shield-ban';
 import SlidersHorizontal from '@lucide/svelte/icons/sliders-horizontal';
 import UserRound from '@lucide/svelte/icons/user-round';
 import type { Privilege } from './lib/dto';
-import { isProvider, may, mayInOwn, ownPartitions, sessions } from './state/session.svelte';
+import { isProvider, may, mayInOwn, ownCustomers, sessions } from './state/session.svelte';
 import { loadWords, words, type Part } from './words';
 
 export type Load = () => Promise<{ default: Component }>;
@@ -210,8 +210,8 @@ const PLACES: readonly Place[] = [
     path: '/customers',
     name: words.titles.customers,
     load: withWords(
-      ['access', 'compute', 'limits', 'partitions'],
-      () => import('./pages/partitions/Partitions.svelte'),
+      ['access', 'compute', 'limits', 'customers'],
+      () => import('./pages/customers/Customers.svelte'),
     ),
     key: 'p',
   },
@@ -328,7 +328,7 @@ const ENTRIES: readonly Entry[] = [
 
 /** A customer's navigation has only what a customer can use, the servers first. */
 function entriesOfCustomer(): Entry[] {
-  const [only, ...further] = ownPartitions();
+  const [only, ...further] = ownCustomers();
   const usage = at('/customers').map((place): Place => ({
     ...place,
     path: further.length === 0 ? `/customers/${only}` : place.path,
@@ -370,8 +370,8 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
   {
     path: /^\/customers\/[^/]+$/,
     load: withWords(
-      ['access', 'compute', 'limits', 'partitions'],
-      () => import('./pages/partitions/Customer.svelte'),
+      ['access', 'compute', 'limits', 'customers'],
+      () => import('./pages/customers/Customer.svelte'),
     ),
     needs: 'vps.read',
   },

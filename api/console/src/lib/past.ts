@@ -4,21 +4,21 @@
 const PROTECTION =
   /^\/(?:summary|blocks|lists|attacks|stats|endpoints|partners|ip|feeds|hosts$|join-tokens|license|settings|geo|log)\b/;
 /** Documents whose past the host shows only to users who reach all partitions. */
-const PARTITIONED =
+const OF_CUSTOMERS =
   /^\/(?:(?:users|roles|partitions|vps|vps-tasks|sites)(?:\/[^/]+)?|(?:me\/|users\/[^/]+\/)?tokens|vps\/[^/]+\/points|vps-names|outages|deleted-vps|removed-partitions|schedules.*|alerts|datasets|backups|networks|tunnels|images|storage|capacity)$/;
 
 /** Whether the host takes `at` for this path, which may have a query. */
 export function hasPast(url: string, reachesAll: boolean): boolean {
   const path = url.replace(/\?.*/, '');
-  return PROTECTION.test(path) || (reachesAll && PARTITIONED.test(path));
+  return PROTECTION.test(path) || (reachesAll && OF_CUSTOMERS.test(path));
 }
 
 const PROTECTION_PAGES =
   /^\/(?:$|dashboard|attacks|blocks|deny|allow|partners|ip|hosts|events|audit|settings\/(?:firewall|endpoints|feeds|license))/;
-const PARTITIONED_PAGES =
+const PAGES_OF_CUSTOMERS =
   /^\/(?:servers|alerts|tasks|backups|storage|networks|images|sites|replication|customers|users|roles|account\/tokens)/;
 
 /** Whether the page at this path can show the past. */
 export function pageHasPast(path: string, reachesAll: boolean): boolean {
-  return PROTECTION_PAGES.test(path) || (reachesAll && PARTITIONED_PAGES.test(path));
+  return PROTECTION_PAGES.test(path) || (reachesAll && PAGES_OF_CUSTOMERS.test(path));
 }

@@ -3,7 +3,7 @@
 import { words } from '../words';
 import { callsPage, scopeOf } from '../pages/calls/links';
 import type { Server } from '../pages/compute/dto';
-import type { Endpoint, FailingAccount, Partition, Phone, PhoneList, User } from './dto';
+import type { Endpoint, FailingAccount, Customer, Phone, PhoneList, User } from './dto';
 import { visible } from './text';
 
 /** Most telephone systems have an extension 100. The calls of so many are offered one by one. */
@@ -18,18 +18,18 @@ export interface Target {
 export const customerFound = ({
   name,
   display_name: shown,
-}: Pick<Partition, 'name' | 'display_name'>): Target => ({
+}: Pick<Customer, 'name' | 'display_name'>): Target => ({
   name: visible(shown ?? name),
   about: words.palette.customer(name),
   href: `/customers/${encodeURIComponent(name)}`,
 });
 
 /** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
-export function serverFound({ id, name, partition, address, nics }: Server, wanted: string): Target {
+export function serverFound({ id, name, partition: customer, address, nics }: Server, wanted: string): Target {
   const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
   return {
     name,
-    about: [partition, typed?.address ?? address].filter(Boolean).join(' · '),
+    about: [customer, typed?.address ?? address].filter(Boolean).join(' · '),
     href: `/servers/${id}`,
   };
 }

@@ -44,8 +44,8 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
       may('vps.read') && account.length > 1
         ? await api.get<PhoneList>('/phones', { q: account, per: MAX_PHONES }, signal)
         : { items: [], failing: [] };
-    const isMeant = ({ server, partition = '' }: { server: { name: string } | null; partition?: string }) =>
-      whose.every((word) => `${server?.name ?? ''} ${partition}`.toLowerCase().includes(word));
+    const isMeant = ({ server, partition: customer = '' }: { server: { name: string } | null; partition?: string }) =>
+      whose.every((word) => `${server?.name ?? ''} ${customer}`.toLowerCase().includes(word));
     const phones = { items: all.items.filter(isMeant), failing: all.failing.filter(isMeant) };
     return [
       ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(0, MOST),

@@ -86,7 +86,7 @@ export function mayInOwn(privilege: Privilege): boolean {
 }
 
 /** The customers that the user reaches. */
-export const ownPartitions = (): string[] =>
+export const ownCustomers = (): string[] =>
   sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
 
 /** Whether the user reaches the partition `system`. Any other user is a customer. */

@@ -20,7 +20,7 @@ const PARTS: readonly Part[] = [
   'lists',
   'outages',
   'overview',
-  'partitions',
+  'customers',
   'readiness',
   'repositories',
   'safety',

@@ -25,7 +25,7 @@ export type Part =
   | 'setup'
   | 'access'
   | 'audit'
-  | 'partitions'
+  | 'customers'
   | 'own-protection'
   | 'profile'
   | 'roles'

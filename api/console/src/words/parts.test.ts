@@ -29,7 +29,7 @@ const PARTS = {
   access: 'access',
   audit: 'audit',
   ownProtection: 'own-protection',
-  partitions: 'partitions',
+  customers: 'customers',
   profile: 'profile',
   roles: 'roles',
   signIn: 'sign-in',

@@ -31,7 +31,7 @@
   $effect(() => networks.follow());
   $effect(() => storage.follow());
 
-  const partitions = sessions.me?.partitions ?? [];
+  const customers = sessions.me?.partitions ?? [];
   const places = $derived(placesOf(storage.value?.items ?? []));
   /** A network of null: none. */
   const wish = $state({
@@ -39,7 +39,7 @@
     network: '' as string | null,
     address: '',
     place: '',
-    partition: partitions.includes('system') ? 'system' : (partitions[0] ?? ''),
+    partition: customers.includes('system') ? 'system' : (customers[0] ?? ''),
     start: true,
     withTrunks: false,
     keepSettings: false,
@@ -113,9 +113,9 @@
     />
     {#if may('vps.enter')}<Check label={say.update} bind:checked={wish.isUpdate} />{/if}
     {#if !wish.isUpdate}
-      {#if partitions.length > 1}
-        <Select label={shared.partition} bind:value={wish.partition}>
-          {#each partitions as name (name)}<option>{name}</option>{/each}
+      {#if customers.length > 1}
+        <Select label={shared.customer} bind:value={wish.partition}>
+          {#each customers as name (name)}<option>{name}</option>{/each}
         </Select>
       {/if}
       <Select label={shared.network} bind:value={wish.network}>

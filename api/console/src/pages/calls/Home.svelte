@@ -13,10 +13,10 @@
   import type { Home } from './dto';
 
   /** Without `partition`: the cluster. */
-  const { partition }: { partition?: string } = $props();
+  const { customer }: { customer?: string } = $props();
 
   const say = words.calls.home;
-  const path = $derived(partition === undefined ? '/calls/home' : `/partitions/${partition}/home`);
+  const path = $derived(customer === undefined ? '/calls/home' : `/partitions/${customer}/home`);
   const home = new Polled<Home>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
   let form = $state<{ country: string } | null>(null);

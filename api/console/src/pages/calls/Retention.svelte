@@ -18,13 +18,13 @@
   import { changeOf, erases, type Typed } from './retention';
 
   /** Without a customer it is the cluster's page. */
-  const { partition }: { partition?: string } = $props();
+  const { customer }: { customer?: string } = $props();
 
   /** The days of a new cluster, which the form proposes while nothing is kept. */
   const USUAL = { summary_days: 30, message_days: 7 };
   const say = words.calls.retention;
   const title = words.titles.callRetention;
-  const path = $derived(partition === undefined ? '/calls/settings' : `/partitions/${partition}/calls`);
+  const path = $derived(customer === undefined ? '/calls/settings' : `/partitions/${customer}/calls`);
   const settings = new Polled<Settings>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
   let form = $state<{ before: Settings; typed: Typed } | null>(null);
@@ -55,9 +55,9 @@
 </script>
 
 {#snippet actions()}
-  {#if kept !== null && mayAct(partition === undefined ? 'settings.edit' : 'vps.edit')}
+  {#if kept !== null && mayAct(customer === undefined ? 'settings.edit' : 'vps.edit')}
     <Act
-      kind={partition === undefined ? 'main' : 'small'}
+      kind={customer === undefined ? 'main' : 'small'}
       refused={kept.max_summary_days === 0 ? say.offInCluster : null}
       onclick={() => edit(kept)}
     >
@@ -76,7 +76,7 @@
     />{/if}
 {/snippet}
 
-{#if partition === undefined}
+{#if customer === undefined}
   <Head {title}>{@render actions()}</Head>
   <p class="intro">{say.intro} {words.calls.blanked}</p>
   {@render facts()}

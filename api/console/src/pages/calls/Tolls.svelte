@@ -15,11 +15,11 @@
   import type { Tolls } from './dto';
   import Home from './Home.svelte';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
   const MODES = ['cluster', 'observe', 'stop-new', 'enforce', 'off'] as const;
   const say = words.calls.tolls;
-  const path = $derived(`/partitions/${partition}/tolls`);
+  const path = $derived(`/partitions/${customer}/tolls`);
   const chosen = new Polled<Tolls>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
   let form = $state<{ mode: (typeof MODES)[number]; countries: string } | null>(null);
@@ -55,7 +55,7 @@
       ]}
     />{/if}
 </Section>
-<Home {partition} />
+<Home {customer} />
 
 {#if form !== null}
   {@const typed = form}

@@ -7,7 +7,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
-  import { may, ownPartitions, isProvider } from '../../state/session.svelte';
+  import { may, ownCustomers, isProvider } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Head from '../../components/Head.svelte';
   import HostText from '../../components/HostText.svelte';
@@ -114,7 +114,7 @@
   <Turn name="page" total={list.shown.total} per={PER} isStale={list.isStale} />
 {/if}
 {#if acme.value !== null}<Authority acme={acme.value} />{/if}
-{#each isProvider() ? [] : ownPartitions() as partition (partition)}<GivenNames {partition} />{/each}
+{#each isProvider() ? [] : ownCustomers() as customer (customer)}<GivenNames {customer} />{/each}
 {#if isAdding}<AddForm onclose={() => (isAdding = false)} />{/if}
 
 <style>

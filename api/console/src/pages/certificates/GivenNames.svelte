@@ -12,10 +12,10 @@
   import { done, mayAct } from '../compute/writes';
   import type { Names } from './dto';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
   const say = words.certificates;
-  const path = $derived(`/partitions/${partition}/certificate-names`);
+  const path = $derived(`/partitions/${customer}/certificate-names`);
   const given = new Polled<Names>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
   let typed = $state<string | null>(null);

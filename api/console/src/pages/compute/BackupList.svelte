@@ -15,15 +15,15 @@
 
   const {
     server = null,
-    partition = null,
+    customer = null,
     datasets,
-  }: { server?: string | null; partition?: string | null; datasets: readonly Dataset[] } = $props();
+  }: { server?: string | null; customer?: string | null; datasets: readonly Dataset[] } = $props();
 
   const PER = 20;
   const say = words.compute;
   const dataset = $derived(route.params.get('dataset'));
   const backups = new Polled<Page<Point>>(
-    () => `/backups${api.query({ dataset, vps: server, partition, per: PER, page: pageIn('page') })}`,
+    () => `/backups${api.query({ dataset, vps: server, partition: customer, per: PER, page: pageIn('page') })}`,
   );
   $effect(() => backups.follow());
 
@@ -41,7 +41,7 @@
 </script>
 
 <Section
-  title={server === null && partition === null ? say.kept : words.titles.backups}
+  title={server === null && customer === null ? say.kept : words.titles.backups}
   about={backups.value?.total ? say.backups(backups.value.total) : ''}
 >
   {#snippet actions()}

@@ -16,7 +16,7 @@
     network: string;
     address: string;
     /** Its networks are offered, and those of the partition `system` that the user reaches. */
-    partition: string;
+    customer: string;
     /** The networks of the server or its original, which it may use even if the user cannot list them. */
     usual?: string[];
     /** Is set to the link of the chosen network; null if that is not known. */
@@ -32,7 +32,7 @@
     network = $bindable(),
     address = $bindable(),
     link = $bindable(),
-    partition,
+    customer,
     usual = [],
     hint = '',
     label = words.compute.address,
@@ -45,7 +45,7 @@
 
   const known = $derived(
     (all.value ?? []).filter(
-      (one) => one.partition === partition || one.partition === 'system' || usual.includes(one.name),
+      (one) => one.partition === customer || one.partition === 'system' || usual.includes(one.name),
     ),
   );
   const unlisted = $derived(

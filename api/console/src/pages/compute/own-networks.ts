@@ -8,7 +8,7 @@ import type { Network } from './dto';
 /** The provider may choose in all. A customer may only in those that the customer's partitions own. */
 export function ownNetworks() {
   const listed = new Polled<Network[]>(() => (isProvider() ? null : '/networks'), { fetch: getAll });
-  const own = () => (listed.value ?? []).filter(({ partition }) => partition !== 'system');
+  const own = () => (listed.value ?? []).filter(({ partition: customer }) => customer !== 'system');
   return {
     follow: () => listed.follow(),
     owns: (network: string | null) => isProvider() || own().some(({ name }) => name === network),

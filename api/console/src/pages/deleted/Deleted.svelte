@@ -15,7 +15,7 @@
 
   type Kept = DeletedServer | RemovedCustomer;
 
-  const { kind, partition }: { kind: 'servers' | 'customers'; partition?: string | undefined } = $props();
+  const { kind, customer }: { kind: 'servers' | 'customers'; customer?: string | undefined } = $props();
 
   const say = words.deleted;
   const path = $derived(kind === 'servers' ? '/deleted-vps' : '/removed-partitions');
@@ -23,7 +23,7 @@
   $effect(() => kept.follow());
 
   const isShown = (own: Kept) =>
-    partition === undefined || ('partition' in own && own.partition === partition && !own.partition_removed);
+    customer === undefined || ('partition' in own && own.partition === customer && !own.partition_removed);
   const rows = $derived((kept.value ?? []).filter(isShown));
   let returning = $state.raw<Kept | null>(null);
 

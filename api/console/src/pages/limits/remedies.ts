@@ -31,7 +31,7 @@ function subjectOf(remedy: Remedy, server: Server): string {
 }
 
 /** The API replaces whole lists, so each is read again just before it is extended. */
-async function write(remedy: Remedy, { id, partition }: Server): Promise<unknown> {
+async function write(remedy: Remedy, { id, partition: customer }: Server): Promise<unknown> {
   const path = 'network' in remedy ? `/networks/${encodeURIComponent(remedy.network)}` : `/vps/${id}`;
   switch (remedy.is) {
     case 'allow':
@@ -48,7 +48,7 @@ async function write(remedy: Remedy, { id, partition }: Server): Promise<unknown
     }
     case 'open': {
       const network = (await getAll<Network>('/networks')).find(({ name }) => name === remedy.network);
-      return api.write('PATCH', path, { open_to: [...(network?.open_to ?? []), partition] });
+      return api.write('PATCH', path, { open_to: [...(network?.open_to ?? []), customer] });
     }
   }
 }

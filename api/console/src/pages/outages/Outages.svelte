@@ -18,9 +18,9 @@
   /** `isLastDay`: the section is there only if something has happened. */
   const {
     server,
-    partition,
+    customer,
     isLastDay = false,
-  }: { server?: string | undefined; partition?: string | undefined; isLastDay?: boolean } = $props();
+  }: { server?: string | undefined; customer?: string | undefined; isLastDay?: boolean } = $props();
 
   const PER = 10;
   const NAMED = 4;
@@ -30,14 +30,14 @@
   async function lastDay(_: string, signal: AbortSignal): Promise<Pick<Page<Outage>, 'items' | 'total'>> {
     const since = new Date(clock.read() - DAY_MS).toISOString();
     const keyOf = ({ server_id: id, from }: Outage) => `${id} ${from}`;
-    const all = await getAllBy(keyOf, '/outages', signal, { vps: server, partition, since });
+    const all = await getAllBy(keyOf, '/outages', signal, { vps: server, partition: customer, since });
     const items = all.filter(({ cause }) => cause !== 'stopped');
     return { items, total: items.length };
   }
 
   const outages = $derived(
     new Polled<Pick<Page<Outage>, 'items' | 'total'>>(
-      () => `/outages${api.query({ vps: server, partition, per: PER, page: pageIn('outages') })}`,
+      () => `/outages${api.query({ vps: server, partition: customer, per: PER, page: pageIn('outages') })}`,
       isLastDay ? { fetch: lastDay, idleMs: 10_000 } : {},
     ),
   );

@@ -14,12 +14,12 @@
   import Sentence from '../events/Sentence.svelte';
   import Outages from './Outages.svelte';
 
-  const { server, partition }: { server?: string; partition?: string } = $props();
+  const { server, customer }: { server?: string; customer?: string } = $props();
 
   const PER = 25;
   const say = words.outages;
   const wanted = $derived({
-    of: server === undefined ? `customer:${partition}` : `server:${server}`,
+    of: server === undefined ? `customer:${customer}` : `server:${server}`,
     routine: 'false',
     only_matching: 'true',
     until: route.params.get('before'),
@@ -33,7 +33,7 @@
   $effect(() => log.follow());
 </script>
 
-<Outages {server} {partition} />
+<Outages {server} {customer} />
 {#if mayRead}
   <Section title={say.timeline}>
     <Loading of={log} />

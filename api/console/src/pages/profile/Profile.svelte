@@ -32,7 +32,7 @@
         [shared.name, user.name],
         [shared.email, user.email],
         [shared.role, user.role],
-        [words.titles.customers, me.all_partitions ? shared.allPartitions : me.partitions.join(', ')],
+        [words.titles.customers, me.all_partitions ? shared.allCustomers : me.partitions.join(', ')],
       ]}
     />
     <Factor {user} codesLeft={me.recovery_codes_left} />

@@ -13,11 +13,11 @@
   import Nothing from '../compute/Nothing.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
 
-  const { partition, per }: { partition: string; per: number } = $props();
+  const { customer, per }: { customer: string; per: number } = $props();
 
   const say = words.ownProtection;
   const attacks = new Polled<Page<Attack>>(
-    () => `/attacks${api.query({ partition, per, page: pageIn('attacks') })}`,
+    () => `/attacks${api.query({ partition: customer, per, page: pageIn('attacks') })}`,
     { idleMs: 10_000 },
   );
   $effect(() => attacks.follow());
@@ -28,7 +28,7 @@
     {#if attacks.value?.total}<a
         class="button small"
         download
-        href={api.download('/attacks/export', { partition, format: 'csv' })}
+        href={api.download('/attacks/export', { partition: customer, format: 'csv' })}
       >
         {say.csv}
       </a>{/if}

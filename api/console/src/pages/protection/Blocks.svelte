@@ -12,19 +12,19 @@
   import Loading from '../../components/Loading.svelte';
   import More from '../../components/More.svelte';
   import Section from '../../components/Section.svelte';
-  import type { PartitionBlock } from '../compute/dto';
+  import type { CustomerBlock } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { causeOf } from './reason';
   import { unblock, unblockAttacker } from './unblock';
 
-  const { partition, of }: { partition: string; of: 'offices' | 'attackers' } = $props();
+  const { customer, of }: { customer: string; of: 'offices' | 'attackers' } = $props();
 
   const PER = 10;
   const say = words.ownProtection;
   const own = $derived(say[of]);
-  const blocks = new Polled<Page<PartitionBlock>>(
-    () => `/partitions/${partition}/blocks?offices=${of === 'offices'}&per=${PER}&page=${pageIn(of)}`,
+  const blocks = new Polled<Page<CustomerBlock>>(
+    () => `/partitions/${customer}/blocks?offices=${of === 'offices'}&per=${PER}&page=${pageIn(of)}`,
   );
   $effect(() => blocks.follow());
 </script>
@@ -63,13 +63,13 @@
                   <Act
                     kind="main"
                     label={words.blocks.unblockNamed(address)}
-                    onclick={() => unblock(partition, address)}
+                    onclick={() => unblock(customer, address)}
                   >
                     {words.blocks.unblock}
                   </Act>
                 {:else}
                   <More label={words.compute.menu(address)}>
-                    <Act kind="item" onclick={() => unblockAttacker(partition, address)}>{say.anyway}</Act>
+                    <Act kind="item" onclick={() => unblockAttacker(customer, address)}>{say.anyway}</Act>
                   </More>
                 {/if}
               {/if}

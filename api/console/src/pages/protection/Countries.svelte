@@ -6,15 +6,15 @@
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import type { PartitionCountries } from '../compute/dto';
+  import type { CustomerCountries } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { Later } from '../dashboard/later.svelte';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
   const say = words.ownProtection;
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
-  const chosen = new Polled<PartitionCountries>(() => `/partitions/${partition}/countries`, {
+  const chosen = new Polled<CustomerCountries>(() => `/partitions/${customer}/countries`, {
     idleMs: 30_000,
   });
   $effect(() => chosen.follow());
@@ -42,7 +42,7 @@
     </p>
     {#if !has_database && policy !== 'off'}<Remark>{say.noDatabase}</Remark>{/if}
     {#if editing && form.Component !== null}<form.Component
-        {partition}
+        {customer}
         had={chosen.value}
         onclose={() => (editing = false)}
       />{/if}

@@ -8,12 +8,12 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { PartitionCountries } from '../compute/dto';
+  import type { CustomerCountries } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { done } from '../compute/writes';
   import { COUNTRIES, findCountries } from '../firewall/countries';
 
-  const { partition, had, onclose }: { partition: string; had: PartitionCountries; onclose: () => void } =
+  const { customer, had, onclose }: { customer: string; had: CustomerCountries; onclose: () => void } =
     $props();
 
   const FOUND = 6;
@@ -27,9 +27,9 @@
   const names = $derived([...new Set([...found.map(({ code }) => code), ...wish.countries])]);
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PUT', `/partitions/${partition}/countries`, wish))) === null)
+    if ((await sending.run(() => api.write('PUT', `/partitions/${customer}/countries`, wish))) === null)
       return;
-    done(partition, say.countriesSaved);
+    done(customer, say.countriesSaved);
     onclose();
   }
 </script>

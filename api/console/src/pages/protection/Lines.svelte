@@ -10,12 +10,12 @@
   import type { ForgottenLine } from '../compute/dto';
   import Turn, { pageIn } from '../compute/Turn.svelte';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
   const PER = 10;
   const say = words.ownProtection.lines;
   const lines = new Polled<Page<ForgottenLine>>(
-    () => `/partitions/${partition}/forgotten-lines?per=${PER}&page=${pageIn('lines')}`,
+    () => `/partitions/${customer}/forgotten-lines?per=${PER}&page=${pageIn('lines')}`,
   );
   $effect(() => lines.follow());
 </script>

@@ -17,20 +17,20 @@
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import Select from '../../components/Select.svelte';
-  import type { PartitionListEntry } from '../compute/dto';
+  import type { CustomerListEntry } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
   import { act, done } from '../compute/writes';
 
-  const { partition, list }: { partition: string; list: 'allow' | 'deny' } = $props();
+  const { customer, list }: { customer: string; list: 'allow' | 'deny' } = $props();
 
   const PER = 10;
   const DAYS = [1, 7, 30];
   const shared = words.compute;
   const say = words.ownProtection;
   const own = $derived(say.lists[list]);
-  const path = $derived(`/partitions/${partition}/lists/${list}`);
-  const entries = new Polled<PartitionListEntry[]>(() => path, {
+  const path = $derived(`/partitions/${customer}/lists/${list}`);
+  const entries = new Polled<CustomerListEntry[]>(() => path, {
     fetch: (path, signal) => getAllBy(({ network }) => network, path, signal),
     idleMs: 30_000,
   });

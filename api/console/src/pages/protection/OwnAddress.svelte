@@ -3,20 +3,20 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
-  import { mayInOwn, ownPartitions } from '../../state/session.svelte';
+  import { mayInOwn, ownCustomers } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Notice from '../../components/Notice.svelte';
-  import type { PartitionAddress } from '../compute/dto';
+  import type { CustomerAddress } from '../compute/dto';
   import { reasonOf } from './reason';
   import { unblock } from './unblock';
 
   /** Each partition takes a request. The page Protection has the blocks of the others. */
-  const MAX_PARTITIONS = 5;
+  const MAX_CUSTOMERS = 5;
   const say = words.ownProtection;
-  const names = $derived(ownPartitions().slice(0, MAX_PARTITIONS));
-  const rulings = new Polled<PartitionAddress[]>(() => names.join(), {
+  const names = $derived(ownCustomers().slice(0, MAX_CUSTOMERS));
+  const rulings = new Polled<CustomerAddress[]>(() => names.join(), {
     fetch: (_, signal) =>
-      Promise.all(names.map((name) => api.get<PartitionAddress>(`/partitions/${name}/ip/me`, {}, signal))),
+      Promise.all(names.map((name) => api.get<CustomerAddress>(`/partitions/${name}/ip/me`, {}, signal))),
     idleMs: 15_000,
   });
   $effect(() => rulings.follow());

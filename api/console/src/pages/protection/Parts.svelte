@@ -6,13 +6,13 @@
   import Lines from './Lines.svelte';
   import List from './List.svelte';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 </script>
 
-<Blocks {partition} of="offices" />
-<Lines {partition} />
-<Blocks {partition} of="attackers" />
-<Attacks {partition} per={10} />
-<List {partition} list="allow" />
-<List {partition} list="deny" />
-<Countries {partition} />
+<Blocks {customer} of="offices" />
+<Lines {customer} />
+<Blocks {customer} of="attackers" />
+<Attacks {customer} per={10} />
+<List {customer} list="allow" />
+<List {customer} list="deny" />
+<Countries {customer} />

@@ -7,10 +7,10 @@ import { refresh } from '../../state/polled.svelte';
 import { questions } from '../../state/questions.svelte';
 import { toasts } from '../../state/toasts.svelte';
 
-export async function unblock(partition: string, address: string): Promise<void> {
+export async function unblock(customer: string, address: string): Promise<void> {
   if (
     (await attempt(address, () =>
-      api.write('POST', `/partitions/${partition}/blocks/remove`, { addresses: [address] }),
+      api.write('POST', `/partitions/${customer}/blocks/remove`, { addresses: [address] }),
     )) === null
   )
     return;
@@ -19,7 +19,7 @@ export async function unblock(partition: string, address: string): Promise<void>
 }
 
 /** A new office whose phones have never worked counts as an attacker too, so the way stays open behind a warning. */
-export async function unblockAttacker(partition: string, address: string): Promise<void> {
+export async function unblockAttacker(customer: string, address: string): Promise<void> {
   const say = words.ownProtection;
   const question = {
     title: words.blocks.unblockNamed(address),
@@ -27,5 +27,5 @@ export async function unblockAttacker(partition: string, address: string): Promi
     yes: say.anyway,
     typed: address,
   };
-  if (await questions.ask(question)) await unblock(partition, address);
+  if (await questions.ask(question)) await unblock(customer, address);
 }

@@ -22,7 +22,7 @@
   const say = words.roles;
   const shared = words.access;
   const sending = new Sending();
-  const partitions = sessions.me?.partitions ?? [];
+  const customers = sessions.me?.partitions ?? [];
   const rights = $state(
     untrack(() => ({
       privileges: before?.privileges ?? [],
@@ -34,13 +34,13 @@
     (privilege) => may(privilege) || rights.privileges.includes(privilege),
   );
   let wanted = $state('');
-  let partition = $state(partitions.includes('system') ? 'system' : partitions[0]);
+  let customer = $state(customers.includes('system') ? 'system' : customers[0]);
 
   async function submit(): Promise<void> {
     const name = before?.name ?? wanted.trim();
     const done = await sending.run(() =>
       before === null
-        ? api.write('POST', '/roles', { name, partition, ...rights })
+        ? api.write('POST', '/roles', { name, partition: customer, ...rights })
         : api.write('PUT', `/roles/${name}`, rights),
     );
     if (done === null) return;
@@ -67,9 +67,9 @@
       {sending}
       bind:value={wanted}
     />
-    {#if partitions.length > 1}
-      <Select label={shared.partition} hint={say.ownerHint} bind:value={partition}>
-        {#each partitions as value (value)}<option {value}>{value}</option>{/each}
+    {#if customers.length > 1}
+      <Select label={shared.customer} hint={say.ownerHint} bind:value={customer}>
+        {#each customers as value (value)}<option {value}>{value}</option>{/each}
       </Select>
     {/if}
   {/if}

@@ -72,7 +72,7 @@
   {onclose}
 >
   <Card
-    partition={server.partition}
+    customer={server.partition}
     usual={networksOf(server)}
     {hint}
     label={old === null ? shared.address : form.newAddress}

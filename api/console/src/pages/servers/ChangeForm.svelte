@@ -43,7 +43,7 @@
       partition: server.partition,
     })),
   );
-  const partitions = isProvider() ? (sessions.me?.partitions ?? []) : [];
+  const customers = isProvider() ? (sessions.me?.partitions ?? []) : [];
 
   /** Only what differs, so that another user's change of the rest stays. */
   function changes() {
@@ -124,13 +124,13 @@
         {sending}
         bind:value={wish.zone}
       />{/if}
-    {#if partitions.length > 1}
+    {#if customers.length > 1}
       <Select
-        label={shared.partition}
+        label={shared.customer}
         hint={wish.partition === server.partition ? '' : form.newOwner}
         bind:value={wish.partition}
       >
-        {#each partitions as name (name)}<option>{name}</option>{/each}
+        {#each customers as name (name)}<option>{name}</option>{/each}
       </Select>
     {/if}
     <Exclusion bind:value={wish.exclusion} />

@@ -99,7 +99,7 @@
     bind:value={wish.name}
   />
   <Card
-    partition={server.partition}
+    customer={server.partition}
     usual={server.network === null ? [] : [server.network]}
     {sending}
     bind:network={wish.network}

@@ -45,7 +45,7 @@
   $effect(() => images.follow());
   $effect(() => storage.follow());
 
-  const partitions = sessions.me?.partitions ?? [];
+  const customers = sessions.me?.partitions ?? [];
   const wish = $state({
     name: '',
     source: 'lxc asterisk',
@@ -67,7 +67,7 @@
     userData: '',
   });
   let safety = $state({ ...AS_DEFAULTS });
-  let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
+  let customer = $state(customers.includes('system') ? 'system' : (customers[0] ?? ''));
   const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
   let isUnfolded = $state(false);
@@ -80,7 +80,7 @@
   );
   const offered = $derived(
     (images.value ?? []).filter(
-      (image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition),
+      (image) => customer === 'system' || image.offered_to_all || image.offered_to.includes(customer),
     ),
   );
   const isImage = $derived(wish.source.startsWith('image'));
@@ -132,7 +132,7 @@
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', form.notCpus[kind](wish.cpus))) || undefined,
       ...limits?.request(),
       ...(isIso && { disk_bytes: bytes('disk_bytes', wish.disk) }),
-      partition: given(partition),
+      partition: given(customer),
       host: given(wish.host) ?? 'auto',
       ...differences(AS_DEFAULTS, safety),
       network: given(wish.network),
@@ -252,9 +252,9 @@
     {sending}
     bind:value={wish.cpus}
   />
-  {#if partitions.length > 1}
-    <Select label={shared.partition} bind:value={partition}>
-      {#each partitions as name (name)}<option>{name}</option>{/each}
+  {#if customers.length > 1}
+    <Select label={shared.customer} bind:value={customer}>
+      {#each customers as name (name)}<option>{name}</option>{/each}
     </Select>
   {/if}
   {#if may('host.read')}
@@ -267,7 +267,7 @@
       {/each}
     </Select>
   {/if}
-  <Card {partition} {sending} bind:network={wish.network} bind:address={wish.address} />
+  <Card {customer} {sending} bind:network={wish.network} bind:address={wish.address} />
   {#if kind === 'lxc'}
     <ZoneField hint={form.timeZoneHint} {sending} bind:value={wish.zone} />
     <Lines name="env" label={form.variables} hint={form.variablesHint} {sending} bind:value={wish.env} />

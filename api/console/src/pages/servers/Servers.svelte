@@ -25,12 +25,12 @@
   import { filterOf, isAtWork, PER } from './servers';
 
   /** With a partition, the list is a part of that customer's page. */
-  const { partition }: { partition?: string } = $props();
+  const { customer }: { customer?: string } = $props();
 
   /** A customer takes so many in at a glance, without search, chips or ticks. */
   const FEW = 3;
   const say = words.servers;
-  const filter = $derived(filterOf(route.params, partition));
+  const filter = $derived(filterOf(route.params, customer));
   const filterQuery = $derived(query(filter));
   const servers = new Searched<ServerList>(
     () =>
@@ -42,13 +42,13 @@
   const open = openAlerts(() => (ids.length === 0 ? null : { vps: ids.toSorted().join() }));
   $effect(() => open.follow());
 
-  const isWhole = $derived(partition !== undefined || filterQuery === '');
+  const isWhole = $derived(customer !== undefined || filterQuery === '');
   const isEmpty = $derived(isWhole && servers.value?.total === 0);
   const isPlain = $derived(!isProvider() && isWhole && (list?.total ?? 0) <= FEW);
   const alerts = $derived(open.value ?? []);
   /** The provider has all alerts on the overview, and here those of one customer. A dead host has its own remark. */
   const told = $derived(
-    may('sip.read') && !partition && !route.params.has('customer')
+    may('sip.read') && !customer && !route.params.has('customer')
       ? []
       : alerts.filter(
           (alert) => alert.subject.type !== 'host' && list?.items.some((server) => concerns(alert, server)),
@@ -65,10 +65,10 @@
   const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
   const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => {
-    if (!isProvider() && !partition) void outages.load();
+    if (!isProvider() && !customer) void outages.load();
   });
   $effect(() => {
-    if (list !== null && !partition && isProvider()) void tasks.load();
+    if (list !== null && !customer && isProvider()) void tasks.load();
     if (list !== null && !isPlain && !isEmpty) void batches.load();
     if (isEmpty) void none.load();
     if (list !== null) void deleted.load();
@@ -77,7 +77,7 @@
   });
 </script>
 
-{#if !partition}
+{#if !customer}
   <Head title={words.titles.servers} about={list === null ? '' : words.compute.servers(list.total)}>
     {#if mayAct('vps.edit') && !isProvider() && !isEmpty}
       <!-- A customer seldom needs a further server. -->
@@ -94,7 +94,7 @@
   </Head>
 {/if}
 
-{#if !partition && !isEmpty && !isPlain}<Filters counts={list?.counts} />{/if}
+{#if !customer && !isEmpty && !isPlain}<Filters counts={list?.counts} />{/if}
 {#if list === null || servers.problem !== null}<Loading of={servers} />{/if}
 {#if isEmpty}
   {#if none.Component !== null}<none.Component />{/if}
@@ -103,7 +103,7 @@
       {filter}
       down={list.counts.down}
     />{/if}
-  {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!partition} />{/if}
+  {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!customer} />{/if}
   {#if open.problem !== null}<Loading of={open} />{/if}
   {#if rows.Component !== null}<rows.Component alerts={told} isBrief />{/if}
   <div aria-busy={servers.isStale || table.Component === null}>
@@ -113,13 +113,13 @@
         {filterQuery}
         {alerts}
         {isPlain}
-        isOfCustomer={partition !== undefined}
+        isOfCustomer={customer !== undefined}
       />{/if}
     <Turn name="page" total={list.total} per={PER} isStale={servers.isStale} />
   </div>
 {/if}
 
 {#if outages.Component !== null}<outages.Component isLastDay />{/if}
-{#if deleted.Component !== null}<deleted.Component kind="servers" {partition} />{/if}
+{#if deleted.Component !== null}<deleted.Component kind="servers" {customer} />{/if}
 {#if tasks.Component !== null}<tasks.Component per={5} />{/if}
 <OpenForm />

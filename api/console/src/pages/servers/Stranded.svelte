@@ -31,7 +31,7 @@
     <div>
       <p>
         <strong>
-          {say.hostDown(host.name, servers.length, new Set(servers.map(({ partition }) => partition)).size)}
+          {say.hostDown(host.name, servers.length, new Set(servers.map(({ partition: customer }) => customer)).size)}
         </strong>
         {without > 0 ? say.withoutPoint(without) : ''}
       </p>

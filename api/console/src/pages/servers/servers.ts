@@ -10,8 +10,8 @@ const ADDRESSES_IN_ROW = 1;
 export const PER = 25;
 
 /** What leaves servers out, as the API takes it. `partition`: the list is a part of that customer's page. */
-export function filterOf(params: URLSearchParams, partition?: string): Params {
-  if (partition !== undefined) return { partition };
+export function filterOf(params: URLSearchParams, customer?: string): Params {
+  if (customer !== undefined) return { partition: customer };
   return {
     q: params.get('q')?.trim(),
     partition: params.get('customer'),

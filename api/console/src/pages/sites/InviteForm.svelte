@@ -27,7 +27,7 @@
   const say = words.sites;
   const shared = words.compute;
   const sending = new Sending();
-  const partitions = sessions.me?.partitions ?? [];
+  const customers = sessions.me?.partitions ?? [];
   const members = $derived(hosts.cluster?.hosts ?? []);
   const wish = $state({ name: '', host: '', partition: 'system', address: '' });
   let terms = $state(termsOf(null));
@@ -81,9 +81,9 @@
           {#each members as host (host.id)}<option>{host.name}</option>{/each}
         </Select>
       {/if}
-      {#if partitions.length > 1}
-        <Select label={shared.partition} bind:value={wish.partition}>
-          {#each partitions as partition (partition)}<option>{partition}</option>{/each}
+      {#if customers.length > 1}
+        <Select label={shared.customer} bind:value={wish.partition}>
+          {#each customers as customer (customer)}<option>{customer}</option>{/each}
         </Select>
       {/if}
     {:else if site.state === 'paired'}

@@ -30,7 +30,7 @@
 
   const wish = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
   const offered = $derived(
-    (all.value ?? []).filter(({ partition }) => partition === site.partition || partition === 'system'),
+    (all.value ?? []).filter(({ partition: customer }) => customer === site.partition || customer === 'system'),
   );
   $effect(() => {
     if (wish.to === '')

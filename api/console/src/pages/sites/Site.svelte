@@ -105,7 +105,7 @@
         [say.address, site.address],
         [say.parts.replication, site.jobs.join(', ')],
         [say.receiver, site.host?.name],
-        [shared.partition, site.partition],
+        [shared.customer, site.partition],
         [say.space, site.used_bytes === null ? null : space(site.used_bytes, site.quota_bytes)],
         [say.keepDays, site.keep_days?.toString()],
       ]}

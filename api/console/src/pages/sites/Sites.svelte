@@ -36,7 +36,7 @@
   {/if}
 </Head>
 
-{#if reachesAll()}<Loading of={all} />{:else}<Nothing text={say.onlyAllPartitions} />{/if}
+{#if reachesAll()}<Loading of={all} />{:else}<Nothing text={say.onlyAllCustomers} />{/if}
 {#if all.value !== null}
   <Section title={say.targets}>
     {#if targets.length === 0}<Nothing text={say.noTarget} more={say.noTargetMore} />{:else}<Table

@@ -22,7 +22,7 @@
   const sending = new Sending();
   const {
     name,
-    partition,
+    partition: customer,
     own,
     dns,
     nat,
@@ -35,7 +35,7 @@
   const wish = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '', byGateway: fence === 'gateway' });
   const wishedFence = $derived(wish.byGateway ? 'gateway' : 'majority');
   let policy = $state(policyOf(had));
-  const strangers = strangersTo(partition, [...(sessions.me?.partitions ?? []), ...had.open_to]);
+  const strangers = strangersTo(customer, [...(sessions.me?.partitions ?? []), ...had.open_to]);
 
   async function send(): Promise<void> {
     const body = {
@@ -77,5 +77,5 @@
     <HookField isRouted={routed} {sending} bind:value={wish.hook} />
   {/if}
   <Services canHaveNat={own !== false && !routed} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
-  <PolicyFields {strangers} isShared={partition === 'system'} {sending} bind:policy />
+  <PolicyFields {strangers} isShared={customer === 'system'} {sending} bind:policy />
 </DialogForm>

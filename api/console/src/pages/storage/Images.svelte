@@ -81,7 +81,7 @@
               </td>{/if}
             {#if mayEdit}
               <td data-label={say.offeredTo}>
-                {image.offered_to_all ? say.allPartitions : image.offered_to.join(', ') || say.onlySystem}
+                {image.offered_to_all ? say.allCustomers : image.offered_to.join(', ') || say.onlySystem}
               </td>
               <td class="act wide">
                 {#if mayAct('storage.edit')}

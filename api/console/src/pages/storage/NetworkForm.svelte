@@ -26,7 +26,7 @@
   const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
-  const partitions = sessions.me?.partitions ?? [];
+  const customers = sessions.me?.partitions ?? [];
   const wish = $state(
     untrack(() => ({
       name: proposal?.name ?? '',
@@ -47,7 +47,7 @@
   const hasNoBridge = $derived(wish.routed || given(wish.bridge) === undefined);
   /** Tunnels join the hosts, and no address has to move at a provider. */
   const isTunnelled = $derived(hasNoBridge && !wish.routed);
-  const strangers = $derived(strangersTo(wish.partition, partitions));
+  const strangers = $derived(strangersTo(wish.partition, customers));
 
   function request() {
     return {
@@ -125,9 +125,9 @@
       bind:value={wish.on_move}
     />{/if}
   <Services canHaveNat={isTunnelled} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
-  {#if partitions.length > 1}
-    <Select label={shared.partition} bind:value={wish.partition}>
-      {#each partitions as name (name)}<option>{name}</option>{/each}
+  {#if customers.length > 1}
+    <Select label={shared.customer} bind:value={wish.partition}>
+      {#each customers as name (name)}<option>{name}</option>{/each}
     </Select>
   {/if}
   <PolicyFields {strangers} isShared={wish.partition === 'system'} {sending} bind:policy />

@@ -34,9 +34,9 @@
   let editing = $state.raw<Network | null>(null);
 
   const found = $derived(
-    find(networks.value ?? [], route.params.get('q') ?? '', ({ name, partition, range, bridge }) => [
+    find(networks.value ?? [], route.params.get('q') ?? '', ({ name, partition: customer, range, bridge }) => [
       name,
-      partition,
+      customer,
       range,
       bridge,
     ]),

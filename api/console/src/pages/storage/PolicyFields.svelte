@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
-  import { isProvider, ownPartitions } from '../../state/session.svelte';
+  import { isProvider, ownCustomers } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import Checks from '../../components/Checks.svelte';
   import Field from '../../components/Field.svelte';
@@ -37,10 +37,10 @@
     label={say.offerToEveryone}
     bind:checked={() => policy.offered_to.includes('all'), (all) => (policy.offered_to = all ? ['all'] : [])}
   />
-  {#if !policy.offered_to.includes('all') && ownPartitions().length > 0}<Checks
+  {#if !policy.offered_to.includes('all') && ownCustomers().length > 0}<Checks
       legend={say.offerTo}
       hint={say.offerToHint}
-      names={ownPartitions()}
+      names={ownCustomers()}
       bind:chosen={policy.offered_to}
     />{/if}
 {/if}

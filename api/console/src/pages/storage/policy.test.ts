@@ -21,6 +21,6 @@ test('only what the user has changed is sent', () => {
 });
 
 test('a network is opened only to partitions that do not reach it anyway', () => {
-  const partitions = ['acme', 'bank', 'system', 'bank'];
-  expect([strangersTo('acme', partitions), strangersTo('system', partitions)]).toEqual([['bank'], []]);
+  const customers = ['acme', 'bank', 'system', 'bank'];
+  expect([strangersTo('acme', customers), strangersTo('system', customers)]).toEqual([['bank'], []]);
 });

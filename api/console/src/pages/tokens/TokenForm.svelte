@@ -33,7 +33,7 @@
   /** Stays the same after a lost answer, so that trying again leaves no unknown token behind. */
   let key = api.newIdempotencyKey();
 
-  const partitions = $derived(user.partitions.length > 0 ? user.partitions : (sessions.me?.partitions ?? []));
+  const customers = $derived(user.partitions.length > 0 ? user.partitions : (sessions.me?.partitions ?? []));
 
   async function create(): Promise<Created> {
     if (lost !== null) await api.write('DELETE', tokenPath(user.email, lost));
@@ -80,10 +80,10 @@
       <option value={0}>{words.access.never}</option>
       {#each DAYS as value (value)}<option {value}>{say.after(value)}</option>{/each}
     </Select>
-    {#if partitions.length > 1}<Checks
-        legend={say.partitions}
-        hint={say.partitionsHint}
-        names={partitions}
+    {#if customers.length > 1}<Checks
+        legend={say.customers}
+        hint={say.customersHint}
+        names={customers}
         bind:chosen={wish.partitions}
       />{/if}
     <Field name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={networks} />

@@ -39,7 +39,7 @@
     <Choice name="action" label={say.action} choices={ACTIONS} />
     <Choice
       name="target"
-      label={words.access.partition}
+      label={words.access.customer}
       shown
       choices={targets.map((value) => ({ value, text: value }))}
     />

@@ -22,7 +22,7 @@
   import MailChoice from '../profile/MailChoice.svelte';
   import UserTokens from '../tokens/UserTokens.svelte';
   import { LoginMail } from './login-mail.svelte';
-  import { partitionsOf, stateOf, wishOf } from './users';
+  import { customersOf, stateOf, wishOf } from './users';
 
   const say = words.users;
   const shared = words.access;
@@ -104,7 +104,7 @@
     facts={[
       [say.status, say.states[stateOf(user)]],
       [shared.role, user.role],
-      [words.titles.customers, partitionsOf(user)],
+      [words.titles.customers, customersOf(user)],
       [shared.secondFactor, shared.factor[user.second_factor]],
       [say.phone, user.phone],
       [say.fax, user.fax],

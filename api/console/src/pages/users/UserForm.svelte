@@ -70,7 +70,7 @@
   function mistake(): [string, string] | null {
     if (wish.email.trim() === '') return ['email', say.emailEmpty];
     if (role === undefined) return ['role', say.roleEmpty];
-    if (wish.partitions.length === 0 && !mayHaveAll) return ['partitions', say.partitionEmpty];
+    if (wish.partitions.length === 0 && !mayHaveAll) return ['partitions', say.customerEmpty];
     return id !== null || byLink ? null : passwordProblem(password, repeated);
   }
 

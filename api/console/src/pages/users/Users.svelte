@@ -18,7 +18,7 @@
   import PasswordLink from './PasswordLink.svelte';
   import UserForm from './UserForm.svelte';
   import { LoginMail } from './login-mail.svelte';
-  import { partitionsOf, stateOf, wishOf } from './users';
+  import { customersOf, stateOf, wishOf } from './users';
 
   const say = words.users;
   const shared = words.access;
@@ -71,8 +71,8 @@
   />
   <Choice
     name="partition"
-    label={shared.partition}
-    choices={choices(shared.allPartitions, sessions.me?.partitions)}
+    label={shared.customer}
+    choices={choices(shared.allCustomers, sessions.me?.partitions)}
   />
 </search>
 
@@ -94,7 +94,7 @@
           <td data-state={stateOf(user)}>{say.states[stateOf(user)]}</td>
           <td data-label={shared.role}>{user.role}</td>
           <td data-label={user.partitions.length > 0 ? words.titles.customers : undefined}>
-            {partitionsOf(user)}
+            {customersOf(user)}
           </td>
           <td data-label={shared.secondFactor} data-state={user.second_factor}>
             {shared.factor[user.second_factor]}

@@ -10,20 +10,20 @@ export type Wish = Pick<
 
 export const stateOf = (user: User) =>
   user.status === 'active' && !user.has_password ? 'invited' : user.status;
-export const partitionsOf = (user: User) => user.partitions.join(', ') || words.access.allPartitions;
+export const customersOf = (user: User) => user.partitions.join(', ') || words.access.allCustomers;
 
 /** Without partitions, a user reaches all. */
-export const isOfCustomer = (partitions: readonly string[]): boolean =>
-  partitions.length > 0 && !partitions.includes('system');
+export const isOfCustomer = (customers: readonly string[]): boolean =>
+  customers.length > 0 && !customers.includes('system');
 
 /** Whether a new user can choose alerts: a customer those of the own servers, the provider only all of them. */
 export function mayGetAlerts(
   { privileges }: Pick<UserRole, 'privileges'>,
-  partitions: readonly string[],
+  customers: readonly string[],
 ): boolean {
   return (
     privileges.includes('vps.read') &&
-    (isOfCustomer(partitions) || (partitions.length === 0 && privileges.includes('host.read')))
+    (isOfCustomer(customers) || (customers.length === 0 && privileges.includes('host.read')))
   );
 }
 
@@ -33,13 +33,13 @@ export function wishOf(user: Partial<Wish>): Wish {
     email = '',
     status = 'active',
     role = '',
-    partitions = [],
+    partitions: customers = [],
     first_name = '',
     last_name = '',
     phone = '',
     fax = '',
   } = user;
-  return { email, status, role, partitions, first_name, last_name, phone, fax };
+  return { email, status, role, partitions: customers, first_name, last_name, phone, fax };
 }
 
 /** Only these are sent: a new phone number must not undo a suspension that came meanwhile. */

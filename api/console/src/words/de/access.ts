@@ -13,8 +13,8 @@ export const access: Words['access'] = {
   name: 'Name',
   nameHint: (example) => `Kleinbuchstaben, Ziffern und Bindestriche, etwa ${example}.`,
   role: 'Rolle',
-  partition: 'Kunde',
-  allPartitions: 'Alle Kunden',
+  customer: 'Kunde',
+  allCustomers: 'Alle Kunden',
   secondFactor: 'Zweiter Faktor',
   factor: {
     off: 'aus',

@@ -29,7 +29,7 @@ export const compute: Words['compute'] = {
   host: 'Host',
   toHost: 'Ziel-Host',
   pool: 'Pool',
-  partition: 'Kunde',
+  customer: 'Kunde',
   template: 'Vorlage',
   memory: 'Arbeitsspeicher',
   sizeHint: 'Etwa 512M oder 2G.',

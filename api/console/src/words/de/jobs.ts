@@ -64,7 +64,7 @@ export const jobs: Words['jobs'] = {
   choose: 'Auswählen…',
   allServers: 'Alle, auch künftige',
   listed: 'Ausgewählte Server',
-  allOf: (partition) => `Alle von ${partition}`,
+  allOf: (customer) => `Alle von ${customer}`,
   initial: { replication: 'Erste Replikation', backup: 'Erste Sicherung' },
   initialHint: 'Der erste Lauf beginnt zu dieser Uhrzeit, und das Intervall zählt ab ihr. Darf leer bleiben.',
   initialRefused: 'Braucht ein Intervall von mindestens zwei Stunden.',

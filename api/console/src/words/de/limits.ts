@@ -89,7 +89,7 @@ export const limits: Words['limits'] = {
     },
     open: {
       button: 'Netz öffnen',
-      effect: (network, partition) => `Alle Server von ${partition} erreichen dann das Netz ${network}.`,
+      effect: (network, customer) => `Alle Server von ${customer} erreichen dann das Netz ${network}.`,
     },
   },
 };

@@ -4,7 +4,7 @@ import { many } from './counts';
 
 export const ownProtection: Words['ownProtection'] = {
   about: 'Was Sie hier ändern, gilt nur für Ihre eigenen Telefonanlagen.',
-  noPartition: 'Sie dürfen den Schutz keines Kunden sehen.',
+  noCustomer: 'Sie dürfen den Schutz keines Kunden sehen.',
 
   youAreBlocked: (address) => `Ihre Adresse ${address} ist gesperrt.`,
   phonesHere: 'Telefone an dieser Adresse erreichen Ihre Telefonanlagen nicht.',

@@ -6,7 +6,7 @@ export const roles: Words['roles'] = {
   results: (n) => many(n, 'Rolle', 'Rollen'),
   add: 'Rolle anlegen',
   builtIn: 'eingebaut',
-  of: (partition) => `gehört zu ${partition}`,
+  of: (customer) => `gehört zu ${customer}`,
   every: 'Alle Rechte',
   needsFactor: 'Verlangt einen zweiten Faktor',
   ownerHint: 'Eine Rolle von system lässt sich bei jedem Kunden vergeben.',

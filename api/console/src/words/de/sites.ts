@@ -12,7 +12,7 @@ export const sites: Words['sites'] = {
   sources: 'Quellen, die ihre Replikate hierher senden',
   noSource: 'Kein anderer Cluster sendet seine Replikate hierher.',
   noSourceMore: 'Laden Sie einen ein, damit dieser Cluster sein Standort wird.',
-  onlyAllPartitions: 'Die Standorte sehen nur Benutzer mit Zugang zu allen Kunden.',
+  onlyAllCustomers: 'Die Standorte sehen nur Benutzer mit Zugang zu allen Kunden.',
   trail: 'Pfad dieser Seite',
   roles: { target: 'Hat Replikate dieses Clusters', source: 'Sendet ihre Replikate hierher' },
   states: {

@@ -12,8 +12,8 @@ export const access = {
   name: 'Name',
   nameHint: (example: string) => `Lower-case letters, digits and hyphens, such as ${example}.`,
   role: 'Role',
-  partition: 'Customer',
-  allPartitions: 'All customers',
+  customer: 'Customer',
+  allCustomers: 'All customers',
   secondFactor: 'Second factor',
   factor: {
     off: 'off',

@@ -28,7 +28,7 @@ export const compute = {
   host: 'Host',
   toHost: 'To host',
   pool: 'Pool',
-  partition: 'Customer',
+  customer: 'Customer',
   template: 'Template',
   memory: 'Memory',
   sizeHint: 'Such as 512M or 2G.',

@@ -31,7 +31,7 @@ import type { notifications } from './notifications';
 import type { outages } from './outages';
 import type { overview } from './overview';
 import type { ownProtection } from './own-protection';
-import type { partitions } from './partitions';
+import type { customers } from './customers';
 import type { partners } from './partners';
 import type { profile } from './profile';
 import type { readiness } from './readiness';
@@ -71,7 +71,7 @@ export type Words = typeof common & {
   setup: typeof setup;
   access: typeof access;
   audit: typeof audit;
-  partitions: typeof partitions;
+  customers: typeof customers;
   profile: typeof profile;
   ownProtection: typeof ownProtection;
   roles: typeof roles;

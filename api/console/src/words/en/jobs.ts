@@ -63,7 +63,7 @@ export const jobs = {
   choose: 'Choose…',
   allServers: 'All, also future ones',
   listed: 'Chosen servers',
-  allOf: (partition: string) => `All of ${partition}`,
+  allOf: (customer: string) => `All of ${customer}`,
   initial: { replication: 'Initial replication', backup: 'Initial backup' },
   initialHint: 'The first run starts at this time, and the interval counts from it. May be empty.',
   initialRefused: 'Needs an interval of two hours or more.',

@@ -1,7 +1,7 @@
 /** The limits and the anti-spoofing filter of a server, in English. */
 
 type OfValue = (value: string) => string;
-type Remedy = { button: string; effect: (subject: string, partition: string) => string };
+type Remedy = { button: string; effect: (subject: string, customer: string) => string };
 
 export const limits = {
   limits: 'Limits',
@@ -101,7 +101,7 @@ export const limits = {
     },
     open: {
       button: 'Open the network',
-      effect: (network, partition) => `All servers of ${partition} can then reach the network ${network}.`,
+      effect: (network, customer) => `All servers of ${customer} can then reach the network ${network}.`,
     },
   } as Record<'allow' | 'filter_off' | 'reach' | 'reach_console' | 'open', Remedy>,
 };

@@ -3,7 +3,7 @@ import { many } from './counts';
 
 export const ownProtection = {
   about: 'What you change here applies to your own telephone systems only.',
-  noPartition: 'You may not see the protection of any customer.',
+  noCustomer: 'You may not see the protection of any customer.',
 
   youAreBlocked: (address: string) => `Your address ${address} is blocked.`,
   phonesHere: 'Phones at this address cannot reach your telephone systems.',

@@ -5,7 +5,7 @@ export const roles = {
   results: (n: number) => many(n, 'role', 'roles'),
   add: 'Add a role',
   builtIn: 'built in',
-  of: (partition: string) => `belongs to ${partition}`,
+  of: (customer: string) => `belongs to ${customer}`,
   every: 'Every privilege',
   needsFactor: 'Requires a second factor',
   ownerHint: 'A role of system can be given to the users of every customer.',

@@ -11,7 +11,7 @@ export const sites = {
   sources: 'Sources that send their replicas here',
   noSource: 'No other cluster sends its replicas here.',
   noSourceMore: 'Invite one to make this cluster its site.',
-  onlyAllPartitions: 'Only a user who reaches all customers sees the sites.',
+  onlyAllCustomers: 'Only a user who reaches all customers sees the sites.',
   trail: 'Path of this page',
   roles: { target: 'Keeps replicas of this cluster', source: 'Sends its replicas here' },
   states: {

@@ -26,7 +26,7 @@ export const users = {
   choose: 'Choose…',
   emailEmpty: 'Enter an e-mail address, such as ana@example.com.',
   roleEmpty: 'Choose a role.',
-  partitionEmpty: 'Choose at least one customer, or system.',
+  customerEmpty: 'Choose at least one customer, or system.',
   systemHint: 'Hosts and protection are in system.',
   globalHint: 'None chosen: all customers.',
   administratorHint: 'An administrator has every right for all customers.',

@@ -15,7 +15,7 @@
 
   const { customer }: { customer: Quotas } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const sending = new Sending();
   const name = $derived(customer.name);
   let isEditing = $state(false);

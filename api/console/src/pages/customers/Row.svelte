@@ -1,7 +1,7 @@
 <!-- A customer's line of health. -->
 <script lang="ts">
   import { words } from '../../words';
-  import type { Partition } from '../../lib/dto';
+  import type { Customer } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
   import { visible } from '../../lib/text';
   import { showsPast } from '../../state/past.svelte';
@@ -14,12 +14,12 @@
   import { remove } from './removal';
   import Safety from './Safety.svelte';
 
-  const { partition }: { partition: Partition } = $props();
+  const { customer }: { customer: Customer } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const shared = words.access;
-  const { name, users, state: standing, health } = $derived(partition);
-  const title = $derived(visible(partition.display_name ?? name));
+  const { name, users, state: standing, health } = $derived(customer);
+  const title = $derived(visible(customer.display_name ?? name));
   const mayInvite = $derived(may('user.read') && mayAct('user.edit'));
   const mayRemove = $derived(mayAct('partition.edit') && name !== 'system' && standing !== 'removing');
 </script>

@@ -14,7 +14,7 @@
 
   const { quotas, onclose }: { quotas: Quotas; onclose: () => void } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const sending = new Sending();
   const had = untrack(() => quotas);
   const typed = $state(typedQuotas(had));

@@ -11,7 +11,7 @@
 
   const { customer }: { customer: Quotas } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const { name, health } = $derived(customer);
 </script>
 

@@ -2,7 +2,7 @@
 import type { Words } from '../en';
 import { count, many } from './counts';
 
-export const partitions: Words['partitions'] = {
+export const customers: Words['customers'] = {
   add: 'Neuer Kunde',
   system: 'Ihre eigenen Server',
   invite: 'Benutzer anlegen',

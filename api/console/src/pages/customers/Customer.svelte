@@ -23,7 +23,7 @@
   import Summary from './Summary.svelte';
   import Usage from './Usage.svelte';
 
-  const say = words.partitions;
+  const say = words.customers;
   const typed = $derived(/^\/customers\/([^/]+)$/.exec(route.path)?.[1]);
   const customer = new Polled<Quotas>(() => (typed === undefined ? null : `/partitions/${typed}`), {
     isBusy: ({ state }) => state === 'removing',
@@ -56,7 +56,7 @@
   );
   const mayEdit = $derived(mayAct('partition.edit') && isCustomer);
   const overview = laterWithTexts(
-    () => import('../customers/Overview.svelte'),
+    () => import('../customer-panels/Overview.svelte'),
     ['alerts', 'own-protection', 'service', 'servers'],
   );
   const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
@@ -73,7 +73,7 @@
     if ((part ?? 'usage') === 'usage') void tolls.load();
   });
   const title = $derived(
-    visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.partition),
+    visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.customer),
   );
   let editing = $state(false);
   const quotaForm = new Later(() => import('./QuotaForm.svelte'));
@@ -101,13 +101,13 @@
   {#key name}
     {#if part === 'overview'}
       <Summary customer={customer.value} />
-      {#if overview.Component !== null}<overview.Component partition={name} />{/if}
+      {#if overview.Component !== null}<overview.Component customer={name} />{/if}
     {:else if part === 'calls'}
       {#if calls.Component !== null}<calls.Component scope={{ partition: name }} />{/if}
     {:else if part === 'timeline'}
-      {#if timeline.Component !== null}<timeline.Component partition={name} />{/if}
+      {#if timeline.Component !== null}<timeline.Component customer={name} />{/if}
     {:else if part === 'protection'}
-      {#if protection.Component !== null}<protection.Component partition={name} />{/if}
+      {#if protection.Component !== null}<protection.Component customer={name} />{/if}
     {:else}
       <Section title={say.quotas}>
         {#snippet actions()}{#if mayEdit}<Act
@@ -121,10 +121,10 @@
         <p class="dim small intro">{say.nominal}</p>
       </Section>
       {#if !showsPast()}
-        <Month partition={name} />
-        {#if isCustomer && retention.Component !== null}<retention.Component partition={name} />{/if}
-        {#if isCustomer && tolls.Component !== null}<tolls.Component partition={name} />{/if}
-        {#if isCustomer && names.Component !== null}<names.Component partition={name} />{/if}
+        <Month customer={name} />
+        {#if isCustomer && retention.Component !== null}<retention.Component customer={name} />{/if}
+        {#if isCustomer && tolls.Component !== null}<tolls.Component customer={name} />{/if}
+        {#if isCustomer && names.Component !== null}<names.Component customer={name} />{/if}
       {/if}
     {/if}
   {/key}

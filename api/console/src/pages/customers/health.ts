@@ -15,9 +15,9 @@ interface Lamp {
 
 /** The worst that is known. Only registered phones make it green: a server that runs proves nothing. */
 export function lampOf(standing: string, health: Health | null): Lamp {
-  const say = words.partitions.health;
+  const say = words.customers.health;
   const trouble = (tone: 'warn' | 'bad', text: string): Lamp => ({ state: 'running', tone, text });
-  if (standing !== 'active') return { state: 'stopped', text: words.partitions.states[standing] ?? standing };
+  if (standing !== 'active') return { state: 'stopped', text: words.customers.states[standing] ?? standing };
   if (health === null) return { state: 'running', text: say.active };
   if (health.down > 0) return trouble('bad', say.down(health.down));
   if (health.failing > 0) return trouble('bad', say.failing(health.failing));
@@ -31,14 +31,14 @@ export function lampOf(standing: string, health: Health | null): Lamp {
 
 /** A sum that lacks some servers is a lower bound. */
 export function counted(health: Health, what: 'phones' | 'calls'): string {
-  const say = words.partitions;
+  const say = words.customers;
   if (health.unknown === 0) return formatNumber(health[what]);
   return health[what] === 0 ? say.notCounted : say.health.atLeast(formatNumber(health[what]));
 }
 
 /** The worst gap in the safety of a customer's servers, and the list that shows them. Null: there is none. */
 export function gapOf(customer: string, health: Health): { text: string; href: string } | null {
-  const say = words.partitions.health;
+  const say = words.customers.health;
   const gap = (text: string, view = {}) => ({ text, href: `/servers${query({ customer, ...view })}` });
   if (health.no_copy > 0) return gap(say.noCopy(health.no_copy), { only: 'no_copy' });
   if (health.not_failing_over > 0) return gap(say.noFailover(health.not_failing_over));

@@ -15,10 +15,10 @@
   import Remark from '../compute/Remark.svelte';
   import { size } from '../compute/units';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
   const MONTHS = 13;
-  const say = words.partitions;
+  const say = words.customers;
   const named = new Intl.DateTimeFormat(words.locale, { month: 'long', year: 'numeric', timeZone: 'UTC' });
   const number = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2 });
   const share = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 4 });
@@ -27,7 +27,7 @@
     { length: MONTHS },
     (_, back) => new Date(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - back)),
   ).map((first) => ({ value: first.toISOString().slice(0, 7), text: named.format(first) }));
-  const wanted = $derived({ partition, month: route.params.get('month') });
+  const wanted = $derived({ partition: customer, month: route.params.get('month') });
   const usage = new Polled<MonthUsage>(() => `/usage${api.query(wanted)}`, { idleMs: 30_000 });
   $effect(() => usage.follow());
 
@@ -66,7 +66,7 @@
     <Choice name="month" label={say.month} {choices} />
     <a
       class="button small"
-      download="usage-{partition}-{usage.value?.month}.csv"
+      download="usage-{customer}-{usage.value?.month}.csv"
       href={api.download('/usage', { ...wanted, format: 'csv', at: null })}
     >
       CSV

@@ -53,7 +53,7 @@ export function readQuota(amount: Amount, text: string, refuse: Refuse): number 
   // A third decimal is refused even if it is 0: `1,000` may mean a thousand.
   return /^\d{1,6}(?:[.,]\d\d?)?$/.test(text)
     ? Number(text.replace(',', '.'))
-    : refuse(amount, words.partitions.notCpus(text));
+    : refuse(amount, words.customers.notCpus(text));
 }
 
 /** The members of a request for the changed fields, with null for the default. `refuse` gets the first wrong one. */

@@ -7,7 +7,7 @@
 
   const { quotas }: { quotas: Quotas } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
 </script>
 
 <dl>

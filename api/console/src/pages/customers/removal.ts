@@ -13,7 +13,7 @@ import { done } from '../compute/writes';
 const NAMED = 5;
 
 function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string[] {
-  const say = words.partitions.contents;
+  const say = words.customers.contents;
   const some = (names: string[]) =>
     names.slice(0, NAMED).map(visible).join(', ') +
     (names.length > NAMED ? ` (+${names.length - NAMED})` : '');
@@ -26,7 +26,7 @@ function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string
 
 /** Returns whether the removal has begun. */
 export async function remove(name: string): Promise<boolean> {
-  const say = words.partitions;
+  const say = words.customers;
   const path = `/partitions/${name}`;
   // A user who cannot see what goes removes only an empty partition.
   const shown = may('vps.read') ? await attempt(name, () => api.get<Quotas>(path)) : { contents: null };

@@ -10,12 +10,12 @@
   import Nothing from '../compute/Nothing.svelte';
   import { mayAct } from '../compute/writes';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
   const SHOWN = 10;
-  const say = words.partitions;
+  const say = words.customers;
   const shared = words.access;
-  const users = new Polled<Page<User>>(() => `/users?partition=${partition}&per=${SHOWN}`, {
+  const users = new Polled<Page<User>>(() => `/users?partition=${customer}&per=${SHOWN}`, {
     idleMs: 30_000,
   });
   $effect(() => users.follow());
@@ -24,7 +24,7 @@
 <Section title={words.titles.users}>
   {#snippet actions()}{#if mayAct('user.edit')}<a
         class="button small"
-        href="/users?partition={partition}&add=*"
+        href="/users?partition={customer}&add=*"
       >
         {say.invite}
       </a>{/if}{/snippet}
@@ -47,7 +47,7 @@
       </tbody>
     </table>
     {#if users.value.total > SHOWN}<p>
-        <a href="/users?partition={partition}">{shared.users(users.value.total)}</a>
+        <a href="/users?partition={customer}">{shared.users(users.value.total)}</a>
       </p>{/if}
   {/if}
 </Section>

@@ -20,7 +20,7 @@
 
   const PER = 25;
   const CHIPS = [['all'], ['trouble', 'bad'], ['unsafe', 'warn']] as const;
-  const say = words.partitions;
+  const say = words.customers;
   const view = $derived({
     q: route.params.get('q')?.trim(),
     only: route.params.get('only'),
@@ -34,7 +34,7 @@
     },
   ).show(({ name }) => name);
   const form = laterWithTexts(
-    () => import('../customers/NewCustomer.svelte'),
+    () => import('../customer-panels/NewCustomer.svelte'),
     ['readiness', 'safety', 'servers'],
   );
   const removed = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
@@ -78,7 +78,7 @@
   <table class="rows" aria-label={words.titles.customers} aria-busy={customers.isStale}>
     <thead>
       <tr>
-        <SortHead by="name">{words.compute.partition}</SortHead>
+        <SortHead by="name">{words.compute.customer}</SortHead>
         <SortHead by="trouble" usual="trouble">{words.compute.state}</SortHead>
         {#if hasHealth}
           <SortHead by="phones" first="desc" class="number">{say.phones}</SortHead>
@@ -91,7 +91,7 @@
       </tr>
     </thead>
     <tbody>
-      {#each list.items as partition (partition.name)}<Row {partition} />{/each}
+      {#each list.items as customer (customer.name)}<Row {customer} />{/each}
     </tbody>
   </table>
   <Turn name="page" total={list.total} per={PER} isStale={customers.isStale} />

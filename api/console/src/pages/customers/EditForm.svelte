@@ -13,7 +13,7 @@
 
   const { customer, onclose }: { customer: Quotas; onclose: () => void } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const sending = new Sending();
   const { name, display_name, contact, note } = untrack(() => customer);
   const before = { display_name: display_name ?? '', contact: contact ?? '', note: note ?? '' };

@@ -10,10 +10,10 @@
   import { laterWithTexts } from '../guest/later';
   import { polledPhones } from '../service/phones';
 
-  const { partition }: { partition: string } = $props();
+  const { customer }: { customer: string } = $props();
 
-  const say = words.partitions;
-  const phones = $derived(polledPhones(() => (showsPast() ? null : '/phones'), { partition }));
+  const say = words.customers;
+  const phones = $derived(polledPhones(() => (showsPast() ? null : '/phones'), { partition: customer }));
   $effect(() => phones.follow());
 
   const servers = new Later(() => import('../servers/Servers.svelte'));
@@ -26,9 +26,9 @@
 </script>
 
 <Section title={words.titles.servers}>
-  {#if servers.Component !== null}<servers.Component {partition} />{/if}
+  {#if servers.Component !== null}<servers.Component {customer} />{/if}
 </Section>
-{#if outages.Component !== null && !showsPast()}<outages.Component {partition} isLastDay />{/if}
+{#if outages.Component !== null && !showsPast()}<outages.Component {customer} isLastDay />{/if}
 {#if !showsPast()}
   <Section title={words.servers.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading of={phones} />
@@ -40,9 +40,9 @@
   </Section>
 {/if}
 {#if mayInOwn('sip.read') && !showsPast() && attacks.Component !== null}<attacks.Component
-    {partition}
+    {customer}
     per={5}
   />{/if}
 <!-- The host has no past of one partition's backups. -->
-{#if backups.Component !== null && !showsPast()}<backups.Component {partition} datasets={[]} />{/if}
-{#if may('user.read') && users.Component !== null}<users.Component {partition} />{/if}
+{#if backups.Component !== null && !showsPast()}<backups.Component {customer} datasets={[]} />{/if}
+{#if may('user.read') && users.Component !== null}<users.Component {customer} />{/if}

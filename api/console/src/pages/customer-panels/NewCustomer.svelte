@@ -10,7 +10,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { DefaultsEffect, Image, Network, PartitionAdded, Templates } from '../compute/dto';
+  import type { DefaultsEffect, Image, Network, CustomerAdded, Templates } from '../compute/dto';
   import { bytes, given, refuse } from '../compute/fields';
   import Missing from '../compute/Missing.svelte';
   import { aboutTemplate } from '../compute/readiness';
@@ -19,11 +19,11 @@
   import { summary } from '../safety/settings';
   import Handover from './Handover.svelte';
   import { readCpus } from '../servers/cpus';
-  import { AMOUNTS, isSize, readQuota, type TypedQuotas } from '../partitions/quotas';
+  import { AMOUNTS, isSize, readQuota, type TypedQuotas } from '../customers/quotas';
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const shared = words.compute;
   const first = words.readiness.firstServer;
   const sending = new Sending();
@@ -49,7 +49,7 @@
   const wish = $state({ name: '', contact: '', email: '', template: '', network: '', jobs: true });
   const sizes = $state({ memory: '', cpus: '', disk: '' });
   const typed = $state(Object.fromEntries(AMOUNTS.map((amount) => [amount, ''])) as TypedQuotas);
-  let added = $state.raw<PartitionAdded | null>(null);
+  let added = $state.raw<CustomerAdded | null>(null);
   let isUnfolded = $state(false);
 
   const offered = $derived((templates.value?.items ?? []).filter(({ engine }) => engine === 'lxc'));
@@ -63,7 +63,7 @@
     if (defaults === undefined) return '';
     return say.asDefaults(summary(defaults));
   });
-  const shareable = $derived((networks.value ?? []).filter(({ partition }) => partition === 'system'));
+  const shareable = $derived((networks.value ?? []).filter(({ partition: customer }) => customer === 'system'));
   $effect(() => {
     if (!shareable.some(({ name }) => name === wish.network)) wish.network = shareable[0]?.name ?? '';
   });
@@ -98,7 +98,7 @@
   }
 
   async function send(): Promise<void> {
-    const answer = await sending.run(() => api.write<PartitionAdded>('POST', '/partitions', request()));
+    const answer = await sending.run(() => api.write<CustomerAdded>('POST', '/partitions', request()));
     if (answer === null) return;
     // Forms take their partitions from the session.
     await sessions.refresh();

@@ -6,15 +6,15 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
-  import type { PartitionAdded, ServerWithUsage } from '../compute/dto';
+  import type { CustomerAdded, ServerWithUsage } from '../compute/dto';
   import { worded } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
   import Fate from '../safety/Fate.svelte';
 
-  const { added, onclose }: { added: PartitionAdded; onclose: () => void } = $props();
+  const { added, onclose }: { added: CustomerAdded; onclose: () => void } = $props();
 
-  const say = words.partitions;
+  const say = words.customers;
   const { name, admin, server: created, jobs, notes } = $derived(added);
   // The host has chosen the address, and the first copy ends while this is open.
   const polledServer = new Polled<ServerWithUsage>(() => (created?.vps ? `/vps/${created.vps}` : null), {

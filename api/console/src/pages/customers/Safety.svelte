@@ -8,7 +8,7 @@
   const gap = $derived(gapOf(name, health));
 </script>
 
-{#if gap !== null}<a href={gap.href}>{gap.text}</a>{:else if health.servers > 0}{words.partitions.health
+{#if gap !== null}<a href={gap.href}>{gap.text}</a>{:else if health.servers > 0}{words.customers.health
     .safe}{/if}
 
 <style>

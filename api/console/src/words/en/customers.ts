@@ -1,7 +1,7 @@
 /** Partitions, in English. */
 import { count, many } from './counts';
 
-export const partitions = {
+export const customers = {
   add: 'New customer',
   system: 'your own servers',
   invite: 'Add a user',
