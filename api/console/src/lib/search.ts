@@ -26,7 +26,7 @@ export const customerFound = ({
 
 /** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
 export function serverFound({ id, name, partition: customer, address, nics }: Server, wanted: string): Target {
-  const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
+  const typed = nics.flatMap((nic) => nic.addresses).find((own) => own.address.includes(wanted));
   return {
     name,
     about: [customer, typed?.address ?? address].filter(Boolean).join(' · '),

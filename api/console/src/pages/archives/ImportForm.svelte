@@ -59,11 +59,11 @@
   }
 
   async function upload(): Promise<void> {
-    const card =
+    const networkFields =
       wish.network === null ? { isolated: 'true' } : { network: wish.network, address: given(wish.address) };
     const params = {
       name: given(wish.name),
-      ...card,
+      ...networkFields,
       ...places.get(wish.place),
       partition: wish.partition,
       start: String(wish.start),

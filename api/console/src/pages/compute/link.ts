@@ -19,5 +19,5 @@ export function linkOf(
     : { bridge: own.bridge, apart: known.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
 }
 
-export const isOnLink = (card: Nic, { bridge, apart }: Link): boolean =>
-  card.bridge === bridge && !card.addresses.some(({ network }) => apart.includes(network));
+export const isOnLink = (nic: Nic, { bridge, apart }: Link): boolean =>
+  nic.bridge === bridge && !nic.addresses.some(({ network }) => apart.includes(network));

@@ -56,7 +56,7 @@
       />
     {:else if trend.problem !== null}
       <p role="alert">
-        <Message text={words.dashboard.cardFailed(trend.problem)} />
+        <Message text={words.dashboard.partFailed(trend.problem)} />
         <button type="button" class="button small" onclick={() => trend.load()}>{words.blocks.retry}</button>
       </p>
     {:else}

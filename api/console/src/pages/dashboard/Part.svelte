@@ -26,7 +26,7 @@
   </div>
   {#if waiting && problem !== null}
     <p class="failed" role="alert">
-      <Message text={words.dashboard.cardFailed(problem)} />
+      <Message text={words.dashboard.partFailed(problem)} />
       <button type="button" class="button small" onclick={retry}>{words.blocks.retry}</button>
     </p>
   {:else if waiting}

@@ -6,14 +6,14 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import Card from '../compute/Card.svelte';
+  import NicFields from '../compute/NicFields.svelte';
   import type { Server, ServerAddress } from '../compute/dto';
   import type { Link } from '../compute/link';
   import Remark from '../compute/Remark.svelte';
   import { given, refuse } from '../compute/fields';
   import { done } from '../compute/writes';
   import { pathOf } from './asked.svelte';
-  import { MAX_CARDS, networksOf, placement } from './cards';
+  import { MAX_NICS, networksOf, placement } from './nics';
   import { flawOf, readMac } from './mac';
 
   const { server, old, onclose }: { server: Server; old: ServerAddress | null; onclose: () => void } = $props();
@@ -25,17 +25,17 @@
   const wish = $state(untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })));
   let link = $state.raw<Link | null>(null);
 
-  const { card, removed } = $derived(placement(server.nics, wish.network, link, old?.address ?? null));
-  const isNewCard = $derived(card === null && link !== null);
-  const isFull = $derived(isNewCard && server.nics.length >= MAX_CARDS);
-  const hasMac = $derived(isNewCard && !isFull && old === null);
+  const { nic, removed } = $derived(placement(server.nics, wish.network, link, old?.address ?? null));
+  const isNewNic = $derived(nic === null && link !== null);
+  const isFull = $derived(isNewNic && server.nics.length >= MAX_NICS);
+  const hasMac = $derived(isNewNic && !isFull && old === null);
   const hint = $derived(
-    card !== null
-      ? form.onCard(card.name)
+    nic !== null
+      ? form.onNic(nic.name)
       : isFull
-        ? form.cardsFull(MAX_CARDS)
-        : isNewCard
-          ? form.onNewCard
+        ? form.nicsFull(MAX_NICS)
+        : isNewNic
+          ? form.onNewNic
           : '',
   );
 
@@ -71,7 +71,7 @@
   onsubmit={send}
   {onclose}
 >
-  <Card
+  <NicFields
     customer={server.partition}
     usual={networksOf(server)}
     {hint}
@@ -93,6 +93,6 @@
   <p>{say.addressApplies[server.engine]}</p>
   {#if old !== null}<Remark>
       {say.phonesLose(old.address)}
-      {removed === null ? '' : say.cardGoes(removed.name, removed.mac)}
+      {removed === null ? '' : say.nicRemoved(removed.name, removed.mac)}
     </Remark>{/if}
 </DialogForm>

@@ -14,7 +14,7 @@
   import type { Server } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { mayAct } from '../compute/writes';
-  import { addressesOf } from './cards';
+  import { addressesOf } from './nics';
   import RulesForm from './RulesForm.svelte';
 
   const { server }: { server: Server } = $props();
@@ -41,7 +41,7 @@
 </script>
 
 {#if address === null}
-  <Nothing text={say.noCard} />
+  <Nothing text={say.noNic} />
 {:else}
   {#if addresses.length > 1}<div>
       <Choice

@@ -11,12 +11,12 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import Card from '../compute/Card.svelte';
+  import NicFields from '../compute/NicFields.svelte';
   import type { Job, Started, Server } from '../compute/dto';
   import { isOnLink, type Link } from '../compute/link';
   import { given } from '../compute/fields';
   import { began } from '../compute/writes';
-  import { addressesOf } from './cards';
+  import { addressesOf } from './nics';
   import Exclusion from './Exclusion.svelte';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
@@ -98,7 +98,7 @@
     {sending}
     bind:value={wish.name}
   />
-  <Card
+  <NicFields
     customer={server.partition}
     usual={server.network === null ? [] : [server.network]}
     {sending}

@@ -12,7 +12,7 @@
   import Field from '../../components/Field.svelte';
   import Lines, { linesOf } from '../../components/Lines.svelte';
   import Select from '../../components/Select.svelte';
-  import Card from '../compute/Card.svelte';
+  import NicFields from '../compute/NicFields.svelte';
   import type { Created, HostStorage, Image, Templates } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
   import { aboutTemplate, canRun } from '../compute/readiness';
@@ -267,7 +267,7 @@
       {/each}
     </Select>
   {/if}
-  <Card {customer} {sending} bind:network={wish.network} bind:address={wish.address} />
+  <NicFields {customer} {sending} bind:network={wish.network} bind:address={wish.address} />
   {#if kind === 'lxc'}
     <ZoneField hint={form.timeZoneHint} {sending} bind:value={wish.zone} />
     <Lines name="env" label={form.variables} hint={form.variablesHint} {sending} bind:value={wish.env} />

@@ -12,7 +12,7 @@
   import { Later } from '../dashboard/later.svelte';
   import Forwards from '../routing/Forwards.svelte';
   import { forms, removeAddress } from './asked.svelte';
-  import { addressesOf, MAX_ADDRESSES } from './cards';
+  import { addressesOf, MAX_ADDRESSES } from './nics';
   import { isHeld } from './servers';
 
   const { server }: { server: Server } = $props();
@@ -29,8 +29,8 @@
   const ask = (old: ServerAddress | null) => () => (forms.open = { form: 'address', server, old });
 </script>
 
-{#snippet addresses(card: Nic)}
-  <table class="rows" aria-label={say.addressesOn(card.name)}>
+{#snippet addresses(nic: Nic)}
+  <table class="rows" aria-label={say.addressesOn(nic.name)}>
     <thead>
       <tr>
         <th>{shared.address}</th><th>{shared.network}</th><th>
@@ -39,7 +39,7 @@
       </tr>
     </thead>
     <tbody>
-      {#each card.addresses as own (own.address)}
+      {#each nic.addresses as own (own.address)}
         <tr>
           <th scope="row" class="wide">
             <span class="mono">{own.address}</span>
@@ -68,10 +68,10 @@
 {/snippet}
 
 <div class="cards">
-  {#each server.nics as card, place (card.name)}
+  {#each server.nics as nic, place (nic.name)}
     <!-- The host reads back and changes the MAC address of the first card only. -->
     {@const running = place === 0 ? server.running_mac : null}
-    <Section title={say.card(card.name)}>
+    <Section title={say.nic(nic.name)}>
       {#snippet actions()}
         {#if place === 0 && mayAct('vps.edit') && networks.owns(server.network)}<Act
             kind="small"
@@ -83,17 +83,17 @@
       <div class="facts">
         <Facts
           facts={[
-            [say.mac, card.mac],
+            [say.mac, nic.mac],
             [say.runningMac, running],
-            [say.bridge, card.bridge],
+            [say.bridge, nic.bridge],
           ]}
         />
       </div>
-      {#if running !== null && running !== card.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}
-      {@render addresses(card)}
+      {#if running !== null && running !== nic.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}
+      {@render addresses(nic)}
     </Section>
   {:else}
-    <Nothing text={say.noCard} />
+    <Nothing text={say.noNic} />
   {/each}
   {#if mayAct('vps.edit')}<p>
       <Act

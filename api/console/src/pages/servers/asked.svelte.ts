@@ -7,7 +7,7 @@ import { questions } from '../../state/questions.svelte';
 import { route } from '../../state/route.svelte';
 import type { Created, Point, Started, Server, ServerAddress } from '../compute/dto';
 import { act, began } from '../compute/writes';
-import { addressesOf, cardOfOnly } from './cards';
+import { addressesOf, nicWithOnly } from './nics';
 
 export type Asked =
   | { form: 'create' }
@@ -77,10 +77,10 @@ export const pathOf = ({ id }: Server, address: string): string =>
 
 export async function removeAddress(server: Server, address: string): Promise<void> {
   const say = words.servers;
-  const card = cardOfOnly(server.nics, address);
+  const nic = nicWithOnly(server.nics, address);
   const effects = [
     say.phonesLose(address),
-    card && say.cardGoes(card.name, card.mac),
+    nic && say.nicRemoved(nic.name, nic.mac),
     addressesOf(server).length === 1 && say.lastAddress,
     say.addressApplies[server.engine],
   ];

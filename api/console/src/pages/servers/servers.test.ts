@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import type { Server } from '../compute/dto';
 import { addressesInRow, filterOf } from './servers';
 
-const card = (mac: string, network: string, ...addresses: string[]) => ({
+const nic = (mac: string, network: string, ...addresses: string[]) => ({
   mac,
   addresses: addresses.map((address) => ({ network, address })),
 });
 const server = {
   name: 'pbx1',
   host: { name: 'host2' },
-  nics: [card('02:aa', 'LAN', '10.1.0.5', '10.1.0.6'), card('02:bb', 'WAN', 'fd00::a', 'fd00::b', 'fd00::c')],
+  nics: [nic('02:aa', 'LAN', '10.1.0.5', '10.1.0.6'), nic('02:bb', 'WAN', 'fd00::a', 'fd00::b', 'fd00::c')],
 } as Server;
 
 test('the page of a customer lists that customer, whatever the address bar says', () => {

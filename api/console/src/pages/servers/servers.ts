@@ -2,7 +2,7 @@
 
 import type { Params } from '../../lib/api';
 import type { Server } from '../compute/dto';
-import { addressesOf } from './cards';
+import { addressesOf } from './nics';
 
 /** More addresses would make one row as high as several. */
 const ADDRESSES_IN_ROW = 1;

@@ -12,7 +12,7 @@
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import { forms } from '../servers/asked.svelte';
-  import { addressesOf } from '../servers/cards';
+  import { addressesOf } from '../servers/nics';
   import { shownCpus } from '../servers/cpus';
   import { laterWithTexts } from '../guest/later';
   import { storageFacts } from '../servers/facts';

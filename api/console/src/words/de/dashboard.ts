@@ -55,7 +55,7 @@ export const dashboard: Words['dashboard'] = {
   noBlockedCountries: 'Von keiner gesperrten Adresse ist das Land bekannt.',
   heatLegend: 'Farben der Karte',
   mapBy: 'Karte mit Daten von Natural Earth',
-  cardFailed: (reason) => `Das konnte nicht geladen werden: ${reason}`,
+  partFailed: (reason) => `Das konnte nicht geladen werden: ${reason}`,
   lastPassed: 'Zuletzt bestanden',
   allProtected: (n) => `${many(n, 'weitere hat ihren', 'weitere haben ihren')} letzten Test bestanden`,
 

@@ -68,9 +68,9 @@ export const serverForms: Words['serverForms'] = {
 
   addAddressTo: (name) => `Adresse zu ${name} hinzufügen`,
   newAddress: 'Neue IP-Adresse',
-  onCard: (card) => `Die Adresse kommt auf die Karte ${card}.`,
-  onNewCard: 'Der Server erhält für dieses Netz eine neue Karte.',
-  cardsFull: (most) => `Dieses Netz braucht eine neue Karte, und ein Server hat höchstens ${most}.`,
+  onNic: (nic) => `Die Adresse kommt auf die Karte ${nic}.`,
+  onNewNic: 'Der Server erhält für dieses Netz eine neue Karte.',
+  nicsFull: (most) => `Dieses Netz braucht eine neue Karte, und ein Server hat höchstens ${most}.`,
   anyMac: 'Für die neue Karte. Leer: Es wird eine erzeugt.',
   unusableMac: (text) =>
     `„${text}“ ist keine MAC-Adresse für eine Karte. Nehmen Sie eine wie 02:00:5e:10:00:01, oder lassen Sie das Feld leer.`,

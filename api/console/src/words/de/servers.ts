@@ -151,12 +151,12 @@ export const servers: Words['servers'] = {
   notRunning: 'Der Server läuft nicht.',
 
   isolated: 'kein Netz',
-  noCard: 'Dieser Server hat kein Netz.',
-  card: (name) => `Karte ${name}`,
-  cards: (n) => `${n} Karten`,
+  noNic: 'Dieser Server hat kein Netz.',
+  nic: (name) => `Karte ${name}`,
+  nics: (n) => `${n} Karten`,
   bridge: 'Bridge',
   primary: 'primär',
-  addressesOn: (card) => `Adressen von ${card}`,
+  addressesOn: (nic) => `Adressen von ${nic}`,
   moreAddresses: (n) => `und ${n} weitere`,
   addAddress: 'Adresse hinzufügen',
   change: 'Ändern',
@@ -169,8 +169,8 @@ export const servers: Words['servers'] = {
   },
   phonesLose: (address) =>
     `Telefone, die ${address} nutzen, verlieren die Verbindung zum Server, bis sie auf eine andere Adresse eingestellt sind.`,
-  cardGoes: (card, mac) =>
-    `Auch die Karte ${card} wird entfernt; eine Lizenz, die an ihre MAC-Adresse ${mac} gebunden ist, gilt dann vielleicht nicht mehr.`,
+  nicRemoved: (nic, mac) =>
+    `Auch die Karte ${nic} wird entfernt; eine Lizenz, die an ihre MAC-Adresse ${mac} gebunden ist, gilt dann vielleicht nicht mehr.`,
   lastAddress: 'Der Server hat danach kein Netz.',
 
   mac: 'MAC-Adresse',

@@ -55,7 +55,7 @@ export const dashboard = {
   noBlockedCountries: 'No blocked address has a known country.',
   heatLegend: 'Colours of the map',
   mapBy: 'Map made with Natural Earth',
-  cardFailed: (reason: string) => `This could not be loaded: ${reason}`,
+  partFailed: (reason: string) => `This could not be loaded: ${reason}`,
   lastPassed: 'Last passed',
   allProtected: (n: number) => `${many(n, 'more passed its', 'more passed their')} last test`,
 

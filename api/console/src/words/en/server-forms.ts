@@ -64,9 +64,9 @@ export const serverForms = {
 
   addAddressTo: (name: string) => `Add an address to ${name}`,
   newAddress: 'New IP address',
-  onCard: (card: string) => `The address goes onto the interface ${card}.`,
-  onNewCard: 'The server gets a new interface for this network.',
-  cardsFull: (most: number) => `This network needs a new interface, and a server has at most ${most}.`,
+  onNic: (nic: string) => `The address goes onto the interface ${nic}.`,
+  onNewNic: 'The server gets a new interface for this network.',
+  nicsFull: (most: number) => `This network needs a new interface, and a server has at most ${most}.`,
   anyMac: 'Of the new interface. Empty: a generated one.',
   unusableMac: (text: string) =>
     `“${text}” is no MAC address for an interface. Use one such as 02:00:5e:10:00:01, or leave it empty.`,

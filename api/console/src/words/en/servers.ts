@@ -148,12 +148,12 @@ export const servers = {
   notRunning: 'The server does not run.',
 
   isolated: 'no network',
-  noCard: 'This server has no network.',
-  card: (name: string) => `Interface ${name}`,
-  cards: (n: number) => `${n} interfaces`,
+  noNic: 'This server has no network.',
+  nic: (name: string) => `Interface ${name}`,
+  nics: (n: number) => `${n} interfaces`,
   bridge: 'Bridge',
   primary: 'primary',
-  addressesOn: (card: string) => `Addresses of ${card}`,
+  addressesOn: (nic: string) => `Addresses of ${nic}`,
   moreAddresses: (n: number) => `and ${n} more`,
   addAddress: 'Add an address',
   change: 'Change',
@@ -166,8 +166,8 @@ export const servers = {
   },
   phonesLose: (address: string) =>
     `Phones that use ${address} lose their connection to the server until they are set to another address.`,
-  cardGoes: (card: string, mac: string) =>
-    `The interface ${card} is removed too, and a licence bound to its MAC address ${mac} may stop working.`,
+  nicRemoved: (nic: string, mac: string) =>
+    `The interface ${nic} is removed too, and a licence bound to its MAC address ${mac} may stop working.`,
   lastAddress: 'The server then has no network.',
 
   mac: 'MAC address',

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Nic } from '../compute/dto';
 import { linkOf } from '../compute/link';
-import { addressesOf, cardOfOnly, networksOf, placement } from './cards';
+import { addressesOf, nicWithOnly, networksOf, placement } from './nics';
 
 const nics: Nic[] = [
   {
@@ -22,8 +22,8 @@ const nics: Nic[] = [
 ];
 
 function placed(network: string, bridge: string | null, old: string | null = null): string {
-  const { card, removed } = placement(nics, network, bridge === null ? null : { bridge, apart: [] }, old);
-  return `${card?.name ?? 'new'}${removed === null ? '' : ` without ${removed.name}`}`;
+  const { nic, removed } = placement(nics, network, bridge === null ? null : { bridge, apart: [] }, old);
+  return `${nic?.name ?? 'new'}${removed === null ? '' : ` without ${removed.name}`}`;
 }
 
 test('addresses and networks are listed in the order of the cards', () => {
@@ -32,7 +32,7 @@ test('addresses and networks are listed in the order of the cards', () => {
 });
 
 test('a card is removed only with its last address', () => {
-  expect(['10.1.0.5', '192.0.2.5', null].map((address) => cardOfOnly(nics, address)?.name)).toEqual([
+  expect(['10.1.0.5', '192.0.2.5', null].map((address) => nicWithOnly(nics, address)?.name)).toEqual([
     undefined,
     'eth1',
     undefined,
@@ -62,7 +62,7 @@ test('a network in another VLAN of the same bridge needs a new card', () => {
     { name: 'VOICE', bridge: 'br1', vlan: 20 },
   ];
   expect(
-    ['WAN6', 'VOICE'].map((network) => placement(nics, network, linkOf(network, known), null).card?.name),
+    ['WAN6', 'VOICE'].map((network) => placement(nics, network, linkOf(network, known), null).nic?.name),
   ).toEqual(['eth1', undefined]);
   expect(linkOf('unlisted', known)).toBeNull();
 });

@@ -3,24 +3,24 @@
 import type { Nic, Server } from '../compute/dto';
 import { isOnLink, type Link } from '../compute/link';
 
-export const MAX_CARDS = 8;
+export const MAX_NICS = 8;
 export const MAX_ADDRESSES = 32;
 
 /** The primary address comes first. */
 export const addressesOf = ({ nics }: Pick<Server, 'nics'>): string[] =>
-  nics.flatMap((card) => card.addresses.map(({ address }) => address));
+  nics.flatMap((nic) => nic.addresses.map(({ address }) => address));
 
 export const networksOf = ({ nics }: Pick<Server, 'nics'>): string[] => [
-  ...new Set(nics.flatMap((card) => card.addresses.map(({ network }) => network))),
+  ...new Set(nics.flatMap((nic) => nic.addresses.map(({ network }) => network))),
 ];
 
 /** The card that has only this address, and so is removed with it. */
-export const cardOfOnly = (nics: Nic[], address: string | null): Nic | undefined =>
+export const nicWithOnly = (nics: Nic[], address: string | null): Nic | undefined =>
   nics.find(({ addresses }) => addresses.length === 1 && addresses[0]?.address === address);
 
 export interface Placement {
   /** Null for a new card. */
-  card: Nic | null;
+  nic: Nic | null;
   /** The card that loses its last address. */
   removed: Nic | null;
 }
@@ -28,11 +28,11 @@ export interface Placement {
 /** Where the host puts an address of this network, in place of `old` if there is one. The link is null if the user cannot list the network. */
 export function placement(nics: Nic[], network: string, link: Link | null, old: string | null): Placement {
   const onLink = nics.find(
-    (card) =>
-      (link !== null && isOnLink(card, link)) || card.addresses.some((own) => own.network === network),
+    (nic) =>
+      (link !== null && isOnLink(nic, link)) || nic.addresses.some((own) => own.network === network),
   );
-  const emptied = cardOfOnly(nics, old) ?? null;
+  const emptied = nicWithOnly(nics, old) ?? null;
   // A card follows its only address to a new link, so that it keeps its MAC address.
-  const card = onLink ?? emptied;
-  return { card, removed: emptied === card ? null : emptied };
+  const nic = onLink ?? emptied;
+  return { nic, removed: emptied === nic ? null : emptied };
 }
