@@ -15,14 +15,14 @@
 
   const say = words.calls.dialling;
   const sending = new Sending();
-  const tolls = $derived(server.tolls);
-  const source = $derived(tolls.home_source === null ? '' : ` (${say.sources[tolls.home_source]})`);
+  const tollFraud = $derived(server.tolls);
+  const source = $derived(tollFraud.home_source === null ? '' : ` (${say.sources[tollFraud.home_source]})`);
   let form = $state<{ country: string; prefixes: string } | null>(null);
 
   function edit(): void {
     sending.problem = null;
-    const country = tolls.home_source === 'server' ? server.home_country : null;
-    form = { country: country ?? '', prefixes: tolls.trunk_prefixes.join(', ') };
+    const country = tollFraud.home_source === 'server' ? server.home_country : null;
+    form = { country: country ?? '', prefixes: tollFraud.trunk_prefixes.join(', ') };
   }
 
   async function save({ country, prefixes }: NonNullable<typeof form>): Promise<void> {
@@ -35,16 +35,16 @@
   }
 </script>
 
-<Section title={words.calls.tolls.title}>
+<Section title={words.calls.tollFraud.title}>
   {#snippet actions()}
     {#if mayAct('vps.edit')}<Act kind="small" onclick={edit}>{say.change}</Act>{/if}
   {/snippet}
   <Facts
     facts={[
-      [say.state, tolls.gap === null ? say.stopped : say.gaps[tolls.gap]],
+      [say.state, tollFraud.gap === null ? say.stopped : say.gaps[tollFraud.gap]],
       [words.calls.home.title, server.home_country === null ? null : server.home_country + source],
-      [say.prefixes, [...tolls.trunk_prefixes, ...tolls.learned_prefixes].join(', ') || null],
-      [say.unreadable, tolls.unreadable_calls === 0 ? null : say.atLeast(tolls.unreadable_calls)],
+      [say.prefixes, [...tollFraud.trunk_prefixes, ...tollFraud.learned_prefixes].join(', ') || null],
+      [say.unreadable, tollFraud.unreadable_calls === 0 ? null : say.atLeast(tollFraud.unreadable_calls)],
     ]}
   />
 </Section>

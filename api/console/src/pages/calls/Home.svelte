@@ -30,7 +30,7 @@
   async function save(country: string): Promise<void> {
     await api.write('PUT', path, { country: country.trim() });
     form = null;
-    done(say.title, words.calls.tolls.saved);
+    done(say.title, words.calls.tollFraud.saved);
   }
 </script>
 

@@ -13,5 +13,5 @@ export type Trace = Schemas['CallTrace'];
 export type Quality = Schemas['CallQuality'];
 export type QualityPoint = Schemas['QualityPoint'];
 export type Settings = Schemas['CallSettings'];
-export type Tolls = Schemas['TollSettings'];
+export type TollFraudSettings = Schemas['TollSettings'];
 export type Home = Schemas['Home'];

@@ -68,9 +68,9 @@
   $effect(() => {
     if ((part ?? 'usage') === 'usage') void names.load();
   });
-  const tolls = laterWithTexts(() => import('../calls/Tolls.svelte'), 'calls');
+  const tollFraud = laterWithTexts(() => import('../calls/TollFraud.svelte'), 'calls');
   $effect(() => {
-    if ((part ?? 'usage') === 'usage') void tolls.load();
+    if ((part ?? 'usage') === 'usage') void tollFraud.load();
   });
   const title = $derived(
     visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.customer),
@@ -123,7 +123,7 @@
       {#if !showsPast()}
         <Month customer={name} />
         {#if isCustomer && retention.Component !== null}<retention.Component customer={name} />{/if}
-        {#if isCustomer && tolls.Component !== null}<tolls.Component customer={name} />{/if}
+        {#if isCustomer && tollFraud.Component !== null}<tollFraud.Component customer={name} />{/if}
         {#if isCustomer && names.Component !== null}<names.Component customer={name} />{/if}
       {/if}
     {/if}

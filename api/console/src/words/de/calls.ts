@@ -243,7 +243,7 @@ export const calls: Words['calls'] = {
     atLeast: (calls) => `mindestens ${calls} an einem Tag`,
     change: 'Land und Präfixe ändern',
   },
-  tolls: {
+  tollFraud: {
     title: 'Gebührenbetrug',
     mode: 'Wenn er erkannt wird',
     modes: {

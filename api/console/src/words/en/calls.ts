@@ -249,7 +249,7 @@ export const calls = {
     atLeast: (calls: number) => `at least ${calls} in a day`,
     change: 'Change country and prefixes',
   },
-  tolls: {
+  tollFraud: {
     title: 'Toll fraud',
     mode: 'When it is found',
     modes: {

@@ -12,20 +12,20 @@
   import Options from '../../components/Options.svelte';
   import Section from '../../components/Section.svelte';
   import { done, mayAct } from '../compute/writes';
-  import type { Tolls } from './dto';
+  import type { TollFraudSettings } from './dto';
   import Home from './Home.svelte';
 
   const { customer }: { customer: string } = $props();
 
   const MODES = ['cluster', 'observe', 'stop-new', 'enforce', 'off'] as const;
-  const say = words.calls.tolls;
+  const say = words.calls.tollFraud;
   const path = $derived(`/partitions/${customer}/tolls`);
-  const chosen = new Polled<Tolls>(() => path, { idleMs: 60_000 });
+  const chosen = new Polled<TollFraudSettings>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
   let form = $state<{ mode: (typeof MODES)[number]; countries: string } | null>(null);
   $effect(() => chosen.follow());
 
-  function edit({ mode, always_call: countries }: Tolls): void {
+  function edit({ mode, always_call: countries }: TollFraudSettings): void {
     sending.problem = null;
     form = { mode: mode ?? 'cluster', countries: countries.join(', ') };
   }
