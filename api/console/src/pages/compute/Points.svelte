@@ -32,10 +32,10 @@
   const say = words.compute;
   const id = $props.id();
   /** The drill of a backup is called its check. */
-  const trial = $derived(
+  const restoreTest = $derived(
     points[0]?.kind === 'backup'
       ? { run: say.check, last: say.lastCheck, none: say.notChecked }
-      : { run: say.kinds.drill, last: say.lastDrill, none: say.notDrilled },
+      : { run: say.kinds.drill, last: say.lastRestoreTest, none: say.noRestoreTest },
   );
   let restoring = $state.raw<Point | null>(null);
   let downloading = $state.raw<Point | null>(null);
@@ -80,7 +80,7 @@
     <tr>
       {#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th>
         {say.size}
-      </th><th>{trial.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
+      </th><th>{restoreTest.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
   <tbody>
@@ -103,11 +103,11 @@
         <td class="figures nowrap" data-label={point.size_bytes === null ? undefined : say.size}>
           {point.size_bytes === null ? '' : size(point.size_bytes)}
         </td>
-        <td data-label={trial.last}>
+        <td data-label={restoreTest.last}>
           {#if point.check !== null}<State
               state={point.check.state}
               isTask
-            />{:else if point.kind !== 'base'}<span class="dim">{trial.none}</span>{/if}
+            />{:else if point.kind !== 'base'}<span class="dim">{restoreTest.none}</span>{/if}
           {#if point.check?.state === 'passed' && point.check.at !== null}<span class="dim small nowrap">
               {shortTime(point.check.at, clock.now)}
             </span>{/if}
@@ -138,10 +138,10 @@
               <Menu id="{id}-{place}" label={name}>
                 {#if mayAct('vps.edit')}<Act
                     kind="item"
-                    label={say.named(trial.run, name)}
+                    label={say.named(restoreTest.run, name)}
                     onclick={() => check(point)}
                   >
-                    {trial.run}
+                    {restoreTest.run}
                   </Act>{/if}
                 {#if point.engine === 'lxc' && mayAct('vps.enter')}<Act
                     kind="item"

@@ -17,7 +17,7 @@
   import Points from '../compute/Points.svelte';
   import { mayAct } from '../compute/writes';
   import Age from './Age.svelte';
-  import { drill, forms } from './asked.svelte';
+  import { testRestore, forms } from './asked.svelte';
 
   const { server }: { server: Server } = $props();
 
@@ -48,15 +48,15 @@
   facts={[
     ...(isProvider() ? jobs : []),
     [say.exclude, say.exclusions[server.exclude_from_backup]],
-    [say.drilled, server.drilled_at === null ? say.notYet : shortTime(server.drilled_at, clock.now)],
+    [say.lastPassedRestoreTest, server.drilled_at === null ? say.notYet : shortTime(server.drilled_at, clock.now)],
   ]}
 />
 
 <Section title={say.points}>
   {#snippet actions()}
     {#if mayAct('vps.takeover')}
-      {#if newest !== undefined}<Act kind="small" onclick={() => drill(server, newest.host.id)}>
-          {say.drillOn(newest.host.name)}
+      {#if newest !== undefined}<Act kind="small" onclick={() => testRestore(server, newest.host.id)}>
+          {say.restoreTestOn(newest.host.name)}
         </Act>{/if}
       {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', server })}>
           {say.failBackTo(former)}
@@ -72,7 +72,7 @@
     </p>
   {/each}
   {#if points.length > 0}
-    {#if mayAct('vps.takeover')}<p class="dim small about">{say.drillMore}</p>{/if}
+    {#if mayAct('vps.takeover')}<p class="dim small about">{say.restoreTestMore}</p>{/if}
     <Points {points} label={say.points}>
       {#snippet more(point)}
         {#if mayAct('vps.takeover') && isElsewhere(point)}

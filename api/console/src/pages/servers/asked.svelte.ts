@@ -95,7 +95,7 @@ export async function removeAddress(server: Server, address: string): Promise<vo
   await act(server.name, words.compute.removed(address), () => api.write('DELETE', pathOf(server, address)));
 }
 
-export async function drill({ id, name }: Server, to: string): Promise<void> {
+export async function testRestore({ id, name }: Server, to: string): Promise<void> {
   const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/drill`, { to }));
   if (started !== null) began(name, 'drill', started);
 }

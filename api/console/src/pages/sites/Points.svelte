@@ -46,7 +46,7 @@
       <thead>
         <tr>
           <th>{shared.server}</th><th>{shared.taken}</th><th>{say.heldUntil}</th><th>
-            {say.lastDrill}
+            {say.lastRestoreTest}
           </th>{#if offersTakeover}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}
         </tr>
       </thead>
@@ -62,8 +62,8 @@
             <td class="wide figures" data-label={say.heldUntil} title={fullTime(point.held_until)}>
               {instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}
             </td>
-            <td class="wide" data-label={say.lastDrill}>
-              {#if point.check === null}<span class="dim">{shared.notDrilled}</span>{:else}<State
+            <td class="wide" data-label={say.lastRestoreTest}>
+              {#if point.check === null}<span class="dim">{shared.noRestoreTest}</span>{:else}<State
                   state={point.check}
                   isTask
                 />{/if}

@@ -29,16 +29,16 @@
     standingBy.filter(({ at_source: state }) => (state ?? 'running') === 'running'),
   );
 
-  async function drill(servers: Site['servers']): Promise<void> {
+  async function testRestore(servers: Site['servers']): Promise<void> {
     const answer = await attempt(site.name, () => startTasks('drill', site, servers));
-    if (answer !== null) report('drill', say.drill, answer, ask);
+    if (answer !== null) report('drill', say.restoreTest, answer, ask);
   }
 </script>
 
 <Section title={words.titles.servers}>
   {#snippet actions()}
     {#if isSource && standingBy.length > 1}
-      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => drill(standingBy)}>{say.drillAll}</Act>{/if}
+      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => testRestore(standingBy)}>{say.testAll}</Act>{/if}
       {#if mayTakeOver() && meantToRun.length > 0}<Act
           kind="small"
           onclick={() => ask({ form: 'takeover', servers: meantToRun })}
@@ -60,7 +60,7 @@
       <thead>
         <tr>
           <th>{shared.server}</th><th>{say.runs}</th><th>{say.newest}</th>{#if isSource}<th>
-              {say.lastDrill}
+              {say.lastRestoreTest}
             </th>{/if}<th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
       </thead>
@@ -94,8 +94,8 @@
                 />{/if}
             </td>
             {#if isSource}
-              <td class="wide" data-label={say.lastDrill}>
-                {#if server.check === null}<span class="dim">{shared.notDrilled}</span>{:else}<State
+              <td class="wide" data-label={say.lastRestoreTest}>
+                {#if server.check === null}<span class="dim">{shared.noRestoreTest}</span>{:else}<State
                     state={server.check.state}
                     isTask
                   />{/if}
@@ -108,10 +108,10 @@
               {#if isSource && !server.taken_over}
                 {#if mayAct('vps.edit')}<Act
                     kind="small"
-                    label={shared.named(say.drill, name)}
-                    onclick={() => drill([server])}
+                    label={shared.named(say.restoreTest, name)}
+                    onclick={() => testRestore([server])}
                   >
-                    {say.drill}
+                    {say.restoreTest}
                   </Act>{/if}
                 {#if mayTakeOver()}<Act
                     kind="small"
@@ -135,7 +135,7 @@
       </tbody>
     </table>
     <p class="dim small">
-      {!isSource ? say.takeOverThere : away.length > 0 ? say.failBackThere : say.drillMore}
+      {!isSource ? say.takeOverThere : away.length > 0 ? say.failBackThere : say.restoreTestMore}
     </p>
   {/if}
 </Section>

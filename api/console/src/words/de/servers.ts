@@ -207,10 +207,10 @@ export const servers: Words['servers'] = {
   copiedTo: 'Repliziert auf',
   backedUpBy: 'Sicherungsaufträge',
   noJobs: 'keine',
-  drilled: 'Letzter bestandener Restore-Test',
+  lastPassedRestoreTest: 'Letzter bestandener Restore-Test',
   notYet: 'nie',
-  drillOn: (host) => `Restore-Test auf ${host}`,
-  drillMore:
+  restoreTestOn: (host) => `Restore-Test auf ${host}`,
+  restoreTestMore:
     'Ein Restore-Test startet einen Wiederherstellungspunkt ohne Netz, sieht nach, ob er antwortet, und entfernt ihn wieder. Der Server selbst bleibt unberührt.',
   takeOver: 'Übernehmen',
   failBackTo: (host) => `Zurückschalten auf ${host}`,

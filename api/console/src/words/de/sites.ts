@@ -100,10 +100,10 @@ export const sites: Words['sites'] = {
   failBackTo: 'Auf den Host',
   ownHost: 'Sein eigener, oder ein anderer, wenn der ausgefallen ist',
   points: (n) => many(n, 'Wiederherstellungspunkt', 'Wiederherstellungspunkte'),
-  lastDrill: 'Letzter Restore-Test',
-  drill: 'Restore-Test',
-  drillAll: 'Alle testen',
-  drillMore:
+  lastRestoreTest: 'Letzter Restore-Test',
+  restoreTest: 'Restore-Test',
+  testAll: 'Alle testen',
+  restoreTestMore:
     'Ein Restore-Test startet den neuesten Wiederherstellungspunkt ohne Netz, sieht nach, ob er antwortet, und entfernt ihn wieder. Die Quelle bleibt unberührt.',
   takeOverThere:
     'Restore-Tests und Übernahmen starten Sie am Standort, in seiner eigenen Konsole. So gelingen sie auch, wenn dieser Cluster verloren ist.',

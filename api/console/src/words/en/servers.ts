@@ -203,10 +203,10 @@ export const servers = {
   copiedTo: 'Replicated to',
   backedUpBy: 'Backup jobs',
   noJobs: 'none',
-  drilled: 'Last passed restore test',
+  lastPassedRestoreTest: 'Last passed restore test',
   notYet: 'never',
-  drillOn: (host: string) => `Restore test on ${host}`,
-  drillMore:
+  restoreTestOn: (host: string) => `Restore test on ${host}`,
+  restoreTestMore:
     'A restore test starts a recovery point without a network, sees whether it answers, and removes it again. The server itself is not touched.',
   takeOver: 'Take over',
   failBackTo: (host: string) => `Fail back to ${host}`,

@@ -96,10 +96,10 @@ export const sites = {
   failBackTo: 'To the host',
   ownHost: 'Its own, or another one if that is down',
   points: (n: number) => many(n, 'recovery point', 'recovery points'),
-  lastDrill: 'Last restore test',
-  drill: 'Restore test',
-  drillAll: 'Test all',
-  drillMore:
+  lastRestoreTest: 'Last restore test',
+  restoreTest: 'Restore test',
+  testAll: 'Test all',
+  restoreTestMore:
     'A restore test starts the newest recovery point without a network, sees whether it answers, and removes it again. The source is not touched.',
   takeOverThere:
     'Restore tests and takeovers are started at the site, in its own console. So they work when this cluster is lost.',
