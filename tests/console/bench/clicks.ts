@@ -39,16 +39,16 @@ async function measure(element: HTMLElement, typed: string | undefined) {
 }
 
 /** Clicks the target, or types into it. The time counts towards this figure. */
-export async function time(figure: string, target: Locator, typed?: string): Promise<void> {
+export async function time(metric: string, target: Locator, typed?: string): Promise<void> {
   const { time, slowest } = await target.evaluate(measure, typed);
   const { pathname, search } = new URL(target.page().url());
-  console.log(JSON.stringify({ [figure]: time, page: pathname + search, slowest }));
+  console.log(JSON.stringify({ [metric]: time, page: pathname + search, slowest }));
   await expect(target.page().getByRole('main').getByRole('alert')).toHaveCount(0);
 }
 
 /** Opens each entry of the menu and each of its tabs. `figures` names the pages that have their own. */
-export async function timeEveryPage(page: Page, figures: Record<string, string>): Promise<void> {
-  const open = async (link: Locator) => time(figures[await link.innerText()] ?? 'others', link);
+export async function timeEveryPage(page: Page, metrics: Record<string, string>): Promise<void> {
+  const open = async (link: Locator) => time(metrics[await link.innerText()] ?? 'others', link);
   const entries = page.getByRole('complementary').getByRole('navigation').getByRole('link');
   await expect(entries).toHaveCount(8);
   for (const entry of await entries.all()) {

@@ -8,9 +8,9 @@ const LISTS = [
 ];
 
 /** The last first, so that the list or page is as before afterwards. */
-async function timeEach(figure: string, links: Locator): Promise<void> {
+async function timeEach(metric: string, links: Locator): Promise<void> {
   await expect(links.nth(1)).toBeVisible();
-  for (const link of (await links.all()).reverse()) await time(figure, link);
+  for (const link of (await links.all()).reverse()) await time(metric, link);
 }
 
 test('every page is drawn', async ({ watch }) => {

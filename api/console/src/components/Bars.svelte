@@ -35,7 +35,7 @@
             class="part"
           />
         </svg>
-        <span class="figures value">{formatNumber(bar.value)}</span>
+        <span class="tabular value">{formatNumber(bar.value)}</span>
       </a>
     </li>
   {/each}

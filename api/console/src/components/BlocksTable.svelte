@@ -94,7 +94,7 @@
           <td class="number none" data-label={words.lists.blocks.hits}>{@render none()}</td>
         {:else}
           <td class="agent"><UserAgent text={block.user_agent} known={block.known_user_agent} /></td>
-          <td class="number figures" data-label={words.lists.blocks.hits}>{formatNumber(block.count)}</td>
+          <td class="number tabular" data-label={words.lists.blocks.hits}>{formatNumber(block.count)}</td>
         {/if}
         <td class="strikes" class:none={block.rule === null} data-label={words.lists.blocks.strikes}>
           <Strikes strikes={block.strikes} threshold={block.threshold} />

@@ -18,7 +18,7 @@
       <rect class:lit={on.has(host.id)} x={place * 8 + 0.5} y="0.5" width="5" height="9" rx="1" />
     {/each}
   </svg>
-  <span class="figures nowrap">{words.blocks.onHosts(on.size, Math.max(all.length, on.size))}</span>
+  <span class="tabular nowrap">{words.blocks.onHosts(on.size, Math.max(all.length, on.size))}</span>
 </span>
 
 <style>

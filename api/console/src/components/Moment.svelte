@@ -34,7 +34,7 @@
   <strong>{showsPast() ? words.past.label : words.past.onlyNow}</strong>
   <!-- Only Events has the numbers of entries. -->
   {#if isEntry && route.path === '/events'}
-    <span class="figures">{words.past.entry(Number(at))}</span>
+    <span class="tabular">{words.past.entry(Number(at))}</span>
     <button type="button" class="button small" onclick={() => route.go(route.with({ at: Number(at) - 1 }))}>
       {words.past.entryBack}
     </button>
@@ -59,7 +59,7 @@
   <a class="button small now" data-now href={route.with({ at: null })}>{words.past.back}</a>
   {#if past.progress !== null}
     <label class="reading">
-      {words.past.reading}<progress value={past.progress}></progress><span class="figures" aria-hidden="true">
+      {words.past.reading}<progress value={past.progress}></progress><span class="tabular" aria-hidden="true">
         {percent.format(past.progress)}
       </span>
     </label>

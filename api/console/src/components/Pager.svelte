@@ -13,7 +13,7 @@
     <button type="button" class="button small" aria-disabled={page <= 1} onclick={() => turn(page - 1)}>
       {words.blocks.previous}
     </button>
-    <span class="figures">{words.blocks.page(page, pages)}</span>
+    <span class="tabular">{words.blocks.page(page, pages)}</span>
     <button type="button" class="button small" aria-disabled={page >= pages} onclick={() => turn(page + 1)}>
       {words.blocks.next}
     </button>

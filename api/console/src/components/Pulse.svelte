@@ -56,11 +56,11 @@
 <figure>
   <figcaption>
     <h2>{title}</h2>
-    <span class="dim figures" aria-hidden="true">
+    <span class="dim tabular" aria-hidden="true">
       {place === null ? most(peak) : words.dashboard.barAt(bars[place] ?? 0, at(since + place * step))}
     </span>
   </figcaption>
-  <div class="scale dim small figures" aria-hidden="true">
+  <div class="scale dim small tabular" aria-hidden="true">
     {#each [top, top / 2, 0] as n, number (number)}<span>{formatNumber(n)}</span>{/each}
   </div>
   <a

@@ -15,7 +15,7 @@
 <section aria-labelledby={id}>
   <div class="head">
     <h2 {id}>{title}</h2>
-    <span class="dim figures">{about}</span>
+    <span class="dim tabular">{about}</span>
     <div class="actions">{@render actions?.()}</div>
   </div>
   {@render children()}

@@ -17,7 +17,7 @@
 
 {#if count > 0}
   <div bind:this={bar} class="selected" role="group" aria-label={words.blocks.selected(count)}>
-    <strong class="figures" role="status">{words.blocks.selected(count)}</strong>
+    <strong class="tabular" role="status">{words.blocks.selected(count)}</strong>
     {@render children()}
     <button type="button" class="button small plain" onclick={() => selection.clear()}>
       {words.blocks.clearSelection}

@@ -14,7 +14,7 @@
     –<span class="unseen">{words.lists.blocks.strikesNone}</span>
   </span>
 {:else if threshold === 0}
-  <span class="figures">{strikes}</span>
+  <span class="tabular">{strikes}</span>
 {:else}
   <span class="strikes" title={words.lists.blocks.strikesTitle(strikes, threshold)}>
     {#if pips > 0}
@@ -30,7 +30,7 @@
         {/each}
       </svg>
     {/if}
-    <span class="figures nowrap">{words.lists.blocks.strikesOf(strikes, threshold)}</span>
+    <span class="tabular nowrap">{words.lists.blocks.strikesOf(strikes, threshold)}</span>
   </span>
 {/if}
 

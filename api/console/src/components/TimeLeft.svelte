@@ -16,7 +16,7 @@
   <span class="dim">{words.blocks.lifted}</span>
 {:else}
   <span class="left" class:soon={left.soon} title={until === null ? '' : fullTime(until)}>
-    <span class="figures nowrap">
+    <span class="tabular nowrap">
       {left.text}{#if left.soon}<span class="unseen">, {words.blocks.soon}</span>{/if}
     </span>
     <svg class="hairline" viewBox="0 0 100 2" preserveAspectRatio="none" aria-hidden="true">

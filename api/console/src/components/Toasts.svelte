@@ -22,7 +22,7 @@
     <div class="toast" class:bad={toast.tone === 'bad'}>
       <span class="text"><Message text={toast.text} /></span>
       {#if toast.action !== null}
-        <button type="button" class="button small figures" onclick={() => act(toast)}>
+        <button type="button" class="button small tabular" onclick={() => act(toast)}>
           {toast.action.label}
         </button>
       {/if}

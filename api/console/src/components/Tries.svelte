@@ -31,7 +31,7 @@
               height="8"
             />
           </svg>
-          <span class="figures">{formatNumber(n)}</span>
+          <span class="tabular">{formatNumber(n)}</span>
         </a>
       </li>
     {/each}
@@ -59,7 +59,7 @@
     text-decoration: none;
   }
 
-  a:hover .figures {
+  a:hover .tabular {
     text-decoration: underline;
     text-underline-offset: 3px;
   }
@@ -79,7 +79,7 @@
     transition: width 400ms;
   }
 
-  .figures {
+  .tabular {
     text-align: end;
   }
 </style>

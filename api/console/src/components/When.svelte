@@ -8,7 +8,7 @@
 
 <time class:stacked datetime={at} title={fullTime(at)}>
   <span class="nowrap">{ago(at, clock.now)}</span>
-  <span class="nowrap dim small figures">{shortTime(at, clock.now)}</span>
+  <span class="nowrap dim small tabular">{shortTime(at, clock.now)}</span>
 </time>
 
 <style>

@@ -13,7 +13,7 @@
   import Message from '../components/Message.svelte';
   import TimeRange from '../components/TimeRange.svelte';
   import Charts from './dashboard/Charts.svelte';
-  import Figures from './dashboard/Figures.svelte';
+  import Totals from './dashboard/Totals.svelte';
   import { Later } from './dashboard/later.svelte';
   import { Trend } from './dashboard/trend.svelte';
 
@@ -55,7 +55,7 @@
 
 <div class="top">
   {#if summary !== null}
-    <Figures {summary} inRange={quiet ? 0 : trend.total} />
+    <Totals {summary} inRange={quiet ? 0 : trend.total} />
   {:else if page.problem !== null}
     <p class="failed" role="alert">
       {words.dashboard.failed}

@@ -63,7 +63,7 @@
             <td class="wide">
               {#each held.networks as own, place (place)}
                 <div>
-                  {own.name} <span class="dim figures">{own.range}</span>
+                  {own.name} <span class="dim tabular">{own.range}</span>
                   {#if isNew && !own.exists}<span class="small warn">{say.missing}</span>
                     <Act kind="small" onclick={() => (network = own)}>{say.addNetwork(own.name)}</Act>{/if}
                 </div>

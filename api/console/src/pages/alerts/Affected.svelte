@@ -34,7 +34,7 @@
             <td class="dim side">{visible(one.partition_display_name ?? one.partition)}</td>
             {#if isFated}<td data-fate={one.fate}>{fateOf(one)}</td>{/if}
             {#if hasPoints}
-              <td class="dim figures side">
+              <td class="dim tabular side">
                 {#if one.point_age_seconds !== null}<span class="label">{say.columns.point}</span>
                   <span class="nowrap">{say.old(duration(one.point_age_seconds * 1000))}</span>{/if}
               </td>

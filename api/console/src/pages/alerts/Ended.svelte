@@ -52,11 +52,11 @@
                 </p>{/if}
               {#if alert.subject.type !== 'server'}<Affected affected={affectedBy([alert])} />{/if}
             </th>
-            <td class="figures nowrap" data-label={say.began}>
+            <td class="tabular nowrap" data-label={say.began}>
               {alert.since === null ? '' : shortTime(alert.since, clock.now)}
             </td>
-            <td class="figures nowrap" data-label={say.end}>{shortTime(end, clock.now)}</td>
-            <td class="figures nowrap" data-label={say.lasted}>
+            <td class="tabular nowrap" data-label={say.end}>{shortTime(end, clock.now)}</td>
+            <td class="tabular nowrap" data-label={say.lasted}>
               {alert.since === null ? '' : duration(instant(end) - instant(alert.since))}
             </td>
           </tr>

@@ -32,7 +32,7 @@
 </script>
 
 <tr>
-  <th scope="row" class="first nowrap figures" title={fullTime(at)}>
+  <th scope="row" class="first nowrap tabular" title={fullTime(at)}>
     <button
       type="button"
       class="link"

@@ -42,7 +42,7 @@
         {#if days[place] !== days[place - 1]}<p class="dim small">{days[place]}</p>{/if}
         <details>
           <summary>
-            <time class="dim small figures" datetime={message.at}>{time.format(message.micros / 1000)}</time>
+            <time class="dim small tabular" datetime={message.at}>{time.format(message.micros / 1000)}</time>
             {#if side === 'right'}<span class="lane"></span>{/if}
             <span class="lane">
               <span

@@ -15,7 +15,7 @@
 
   const say = words.calls;
   const streams = $derived(call.legs.flatMap((leg) => leg.streams.map((stream) => ({ leg, stream }))));
-  const FIGURES: [name: string, of: (stream: Leg['streams'][number]) => string][] = [
+  const METRICS: [name: string, of: (stream: Leg['streams'][number]) => string][] = [
     [say.packets, ({ packets }) => formatNumber(packets)],
     [
       say.lost,
@@ -75,7 +75,7 @@
     <table class="rows" aria-label={say.audio}>
       <thead>
         <tr>
-          <th>{say.stream}</th>{#each FIGURES as [name] (name)}<th class="number">{name}</th>{/each}
+          <th>{say.stream}</th>{#each METRICS as [name] (name)}<th class="number">{name}</th>{/each}
         </tr>
       </thead>
       <tbody>
@@ -88,7 +88,7 @@
                 {stream.source} → {stream.destination} · <bdi>{visible(stream.codec)}</bdi>
               </div>
             </th>
-            {#each FIGURES as [name, of] (name)}<td class="number" data-label={name}>{of(stream)}</td>{/each}
+            {#each METRICS as [name, of] (name)}<td class="number" data-label={name}>{of(stream)}</td>{/each}
           </tr>
         {/each}
       </tbody>

@@ -7,13 +7,13 @@ import type { QualityPoint } from './dto';
 /** The API leaves out times without a call, which count as 0 here. */
 export function countLine(
   points: readonly QualityPoint[],
-  figure: 'calls' | 'failed' | 'bad',
+  metric: 'calls' | 'failed' | 'bad',
   times: readonly number[],
 ): Line {
-  const counts = new Map(points.map((point) => [instant(point.at), point[figure]]));
+  const counts = new Map(points.map((point) => [instant(point.at), point[metric]]));
   return {
     points: times.map((at) => ({ at, value: counts.get(at) ?? 0 })),
-    overall: points.reduce((sum, point) => sum + point[figure], 0),
+    overall: points.reduce((sum, point) => sum + point[metric], 0),
   };
 }
 

@@ -52,11 +52,11 @@ function evidence({ finding, legs }: Call): string {
   const { code, cause, from_second: from, until_second: until } = finding;
   const peer = peerOf(legs[finding.leg]);
   if (code === 'delayed') return say.delayed(peer, millis(finding.round_trip_ms ?? 0));
-  const figures = say.figures(percent(finding.loss_percent), millis(finding.jitter_ms));
+  const metrics = say.metrics(percent(finding.loss_percent), millis(finding.jitter_ms));
   return [
     code === 'misdirected'
       ? say.misdirected(peer, finding.sent_to ?? '', finding.comes_from ?? '')
-      : say.findings[code](peer, figures),
+      : say.findings[code](peer, metrics),
     until > 0 && say.when(clockOf(from), clockOf(until)),
     cause !== null && say.strains[cause](finding.amount),
   ]

@@ -18,7 +18,7 @@
   {#each chips as { text, href, current, count, tone } (text)}
     <a {href} aria-current={current ? 'true' : undefined}>
       {text}
-      {#if count !== undefined}<span class="figures dim" data-tone={count > 0 ? tone : undefined}>
+      {#if count !== undefined}<span class="tabular dim" data-tone={count > 0 ? tone : undefined}>
           {formatNumber(count)}
         </span>{/if}
     </a>

@@ -100,7 +100,7 @@
           {#if point.repository}{say.inRepository}{:else}{point.host.name}
             <span class="dim">{point.pool}</span>{/if}
         </td>
-        <td class="figures nowrap" data-label={point.size_bytes === null ? undefined : say.size}>
+        <td class="tabular nowrap" data-label={point.size_bytes === null ? undefined : say.size}>
           {point.size_bytes === null ? '' : size(point.size_bytes)}
         </td>
         <td data-label={restoreTest.last}>

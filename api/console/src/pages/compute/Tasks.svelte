@@ -88,7 +88,7 @@
             </td>
             <td class="nowrap">{task.host.name}{targetOf(task) ? ` → ${targetOf(task)}` : ''}</td>
             <td><When at={task.started_at} /></td>
-            <td class="figures nowrap" data-label={say.duration}>{took(task.duration_ms)}</td>
+            <td class="tabular nowrap" data-label={say.duration}>{took(task.duration_ms)}</td>
             <td class="act">
               {#if task.can_cancel && mayAct('vps.operate')}<Act
                   kind="small"

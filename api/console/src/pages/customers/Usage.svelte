@@ -15,7 +15,7 @@
     {@const [used, most] = [quotas.used[amount], quotas.quota?.[amount]]}
     <div>
       <dt class="dim small">{say.amounts[amount]}</dt>
-      <dd class="figures">
+      <dd class="tabular">
         {#if most === undefined}{shownAmount(amount, used)}
         {:else}
           <div class:warn={used >= most}>

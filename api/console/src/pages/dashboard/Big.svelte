@@ -5,7 +5,7 @@
   const { children }: { children: Snippet } = $props();
 </script>
 
-<dl class="figures">{@render children()}</dl>
+<dl class="tabular">{@render children()}</dl>
 
 <style>
   dl {

@@ -43,7 +43,7 @@
   retry={() => counts.load()}
 >
   {#snippet aside()}
-    {#if counts.total > SHOWN}<a class="figures" href={attacksLink(route.params)}>
+    {#if counts.total > SHOWN}<a class="tabular" href={attacksLink(route.params)}>
         {words.dashboard.endpointsAttacked(counts.total)}
       </a>{/if}
   {/snippet}

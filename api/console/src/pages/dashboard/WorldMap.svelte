@@ -95,7 +95,7 @@ pointed = code;
       )}{/each}
   </svg>
   <figcaption>
-    <span class="figures" aria-hidden="true">{said}</span>
+    <span class="tabular" aria-hidden="true">{said}</span>
     <ul class="legend small dim" aria-label={words.dashboard.heatLegend}>
       {#each legend as { least, most, heat } (least)}
         <li>

@@ -58,7 +58,7 @@
               <div class="dim small">{remark(own)}</div>
             </th>
             <td data-label={say.since}><When at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
-            <td class="figures" data-label={say.until}>{fullTime(own.until)}</td>
+            <td class="tabular" data-label={say.until}>{fullTime(own.until)}</td>
             <td class="act wide">
               {#if mayAct(kind === 'servers' ? 'vps.edit' : 'partition.edit')}
                 <div class="buttons">

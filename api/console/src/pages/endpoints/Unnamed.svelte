@@ -41,7 +41,7 @@
     {@const name = given.get(endpoint)}
     <li>
       <span class="mono address">{endpoint}</span>
-      <a class="figures count" href="/attacks?range=30d&q={encodeURIComponent(`to:${endpoint}`)}">
+      <a class="tabular count" href="/attacks?range=30d&q={encodeURIComponent(`to:${endpoint}`)}">
         {text.attacks(attacks)}
       </a>
       {#if name === undefined}

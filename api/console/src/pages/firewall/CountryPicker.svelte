@@ -76,7 +76,7 @@
           <input type="checkbox" checked={countries.includes(code)} onchange={() => toggle(code)} />
           <span>{name} <span class="dim small">{code}</span></span>
         </label>
-        {#if count > 0}<a class="dim figures" href="/attacks?q=country:{code}">
+        {#if count > 0}<a class="dim tabular" href="/attacks?q=country:{code}">
             {words.firewall.picker.attacks(count)}
           </a>{/if}
       </li>

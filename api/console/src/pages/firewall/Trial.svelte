@@ -14,7 +14,7 @@
 <section aria-label={words.firewall.trial.label}>
   <p>
     <strong>{words.firewall.trial.label}</strong>
-    <span class="figures">
+    <span class="tabular">
       {left > 0 ? words.firewall.trial.left(duration(left)) : words.firewall.trial.over}
     </span>
   </p>

@@ -75,11 +75,11 @@
             {#if host.this}<span class="dim small">{words.cluster.thisHost}</span>{/if}
           </th>
           <td class="role" class:leads={role === 'leader'} title={TITLES[role]}>{ROLES[role]}</td>
-          <td class="figures" data-label={say.lag}>
+          <td class="tabular" data-label={say.lag}>
             {heard && host.lag !== null ? formatNumber(host.lag) : '–'}
           </td>
           <td
-            class="figures"
+            class="tabular"
             class:wrong={heard && Math.abs(host.clock_offset_ms ?? 0) >= CLOCK_WRONG_MS}
             data-label={say.clock}
             title={say.clockTitle}

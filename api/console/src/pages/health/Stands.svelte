@@ -33,7 +33,7 @@
 
 <section data-tone={tone} role="status">
   <p class="lead">{lead} <span class="more">{more}</span></p>
-  <p class="dim figures">
+  <p class="dim tabular">
     <a href="/events" title={say.termTitle}>{say.facts(cluster.term, cluster.commit)}</a>
   </p>
 </section>

@@ -16,7 +16,7 @@
 {:else}
   {@const percent = Math.round((100 * fill.used) / fill.most)}
   <div
-    class="figures"
+    class="tabular"
     class:tight={percent >= TIGHT}
     title={measure === 'pool' ? fullestPool(usage)?.name : undefined}
   >

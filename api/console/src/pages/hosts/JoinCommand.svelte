@@ -46,7 +46,7 @@
     {#if token !== null}
       <p>{say.asks}</p>
       <pre><code>{token}</code></pre>
-      <p class="dim small figures">{left > 0 ? say.secret(duration(left)) : say.expired}</p>
+      <p class="dim small tabular">{left > 0 ? say.secret(duration(left)) : say.expired}</p>
     {/if}
     <p role="status">{say.waiting(host.name)}</p>
   {/if}

@@ -51,7 +51,7 @@
           <tr>
             <th scope="row" class="first"><code title={id}>{id.slice(0, SHOWN)}</code></th>
             <td>{role === 'voter-capable' ? say.mayVote : say.sensorOnly}</td>
-            <td class="figures" data-label={say.left}>{left}</td>
+            <td class="tabular" data-label={say.left}>{left}</td>
             <td class="act">
               <button
                 type="button"

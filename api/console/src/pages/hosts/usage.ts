@@ -38,7 +38,7 @@ export const FILLS = {
 export type Measure = keyof typeof FILLS;
 export const MEASURES = Object.keys(FILLS) as Measure[];
 
-function figureOf(usage: Usage, by: string): number | null {
+function metricOf(usage: Usage, by: string): number | null {
   if (by === 'servers') return usage.health.servers;
   if (by === 'dies') return usage.if_it_dies.no_copy + usage.if_it_dies.need_a_person;
   const measure = MEASURES.find((one) => one === by);
@@ -56,8 +56,8 @@ export function sorted(rows: readonly Row[], sort: string | null): Row[] {
   if (sort === null) return named.sort((a, b) => troubleOf(b) - troubleOf(a));
   if (sort === '-name') return named.reverse();
   const rank = ({ usage }: Row) => {
-    const figure = usage === undefined ? null : figureOf(usage, sort.replace(/^-/, ''));
-    return figure === null ? Number.MAX_SAFE_INTEGER : sort.startsWith('-') ? -figure : figure;
+    const metric = usage === undefined ? null : metricOf(usage, sort.replace(/^-/, ''));
+    return metric === null ? Number.MAX_SAFE_INTEGER : sort.startsWith('-') ? -metric : metric;
   };
   return named.sort((a, b) => rank(a) - rank(b));
 }

@@ -103,7 +103,7 @@
 
 <section data-tone={tone}>
   <div class="text">
-    <h2 class="figures">{verdictText(told, clock.now)}</h2>
+    <h2 class="tabular">{verdictText(told, clock.now)}</h2>
     {#if isUnknown}<p>{ip.unknown}</p>
     {:else if reason !== null}<p>{reason}</p>
     {:else}<p lang="en">{forPage(sentence(told.sentence), clock.now)}</p>{/if}

@@ -20,7 +20,7 @@
 </script>
 
 <div class="effect">
-  <p role="status"><strong class="figures">{parts.map((part) => part.text(part.n)).join(' · ')}</strong></p>
+  <p role="status"><strong class="tabular">{parts.map((part) => part.text(part.n)).join(' · ')}</strong></p>
   {#if note !== ''}<p class="dim small">{note}</p>{/if}
   {#if found.would_lock_out}<p class="warn">
       {found.server === null ? text.lockOut : text.server(visible(found.server.name))}

@@ -43,7 +43,7 @@
         {kind}
       </button>
     {:else}{kind}{/if}
-    <span class="dim small figures">#{id}</span>
+    <span class="dim small tabular">#{id}</span>
   </th>
   <td class="wide to">
     {#if to === null}{say.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}
@@ -55,7 +55,7 @@
     {#if host !== null}<span class="dim">{say.onHost(visible(host))}</span>{/if}
     {#if next !== null}
       {@const left = instant(next) - clock.now}
-      <time class="dim figures" datetime={next} title={fullTime(next)}>
+      <time class="dim tabular" datetime={next} title={fullTime(next)}>
         {left > 0 ? say.nextAttempt(duration(left), shortTime(next, clock.now)) : say.due}
       </time>
     {/if}

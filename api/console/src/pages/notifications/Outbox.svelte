@@ -46,7 +46,7 @@
       {#each CHANNELS as channel (channel)}
         {@const { waiting, failed, error } = queues[channel]}
         <li>
-          <strong>{say.channels[channel]}</strong> <span class="figures">{say.queue(waiting, failed)}</span>
+          <strong>{say.channels[channel]}</strong> <span class="tabular">{say.queue(waiting, failed)}</span>
           {#if error !== null}<span class="bad">{say.stuck} <HostText text={inFull(error)} /></span>{/if}
         </li>
       {/each}

@@ -78,10 +78,10 @@
                     </a>{/each}
                   {servers.length > NAMED ? say.more(servers.length - NAMED) : ''}
                 </td>{/if}
-              <td class="figures nowrap" data-label={say.from}>
+              <td class="tabular nowrap" data-label={say.from}>
                 {shortTime((group.at(-1) ?? group[0]).from, clock.now)}
               </td>
-              <td class="figures nowrap" data-label={say.length}>{lengthOf(group)}</td>
+              <td class="tabular nowrap" data-label={say.length}>{lengthOf(group)}</td>
               <td class="wide">{costOf(group, clock.now)}</td>
             </tr>
           {/each}

@@ -33,8 +33,8 @@ export function lengthOf(group: Group): string {
 
 export function costOf(group: Group, now: number): string {
   const say = words.outages;
-  const sum = (figure: (outage: Outage) => number | null) =>
-    group.reduce((all, outage) => all + (figure(outage) ?? 0), 0);
+  const sum = (metric: (outage: Outage) => number | null) =>
+    group.reduce((all, outage) => all + (metric(outage) ?? 0), 0);
   const losses = group.flatMap(({ lost_seconds: seconds }) => seconds ?? []);
   const since = group.length === 1 ? group[0].lost_since : null;
   const calls = sum((outage) => outage.calls_cut);

@@ -86,7 +86,7 @@
   {:else if job.to_site !== null}
     <td class="wide" data-label={say.failover} title={say.atSiteMore}>{say.atSite}</td>
   {/if}
-  <td class="figures nowrap" data-label={say.next}>
+  <td class="tabular nowrap" data-label={say.next}>
     {#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(
         job.next_run_at,
         clock.now,

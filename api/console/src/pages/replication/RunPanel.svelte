@@ -48,7 +48,7 @@
       {#if task.sync !== null}<span class="mono" title={say.syncs[task.sync]}>
           {task.sync === 'full' ? 'FULL' : 'INCR'}
         </span>{/if}
-      <span class="dim figures">{shortTime(task.started_at, clock.now)}</span>
+      <span class="dim tabular">{shortTime(task.started_at, clock.now)}</span>
       <span class="end"><State state={task.state} isTask /></span>
       {#if task.can_cancel && mayAct('vps.operate')}<Act
           kind="small"

@@ -53,9 +53,9 @@
               <td colspan="4" class="dim">{say.skips[run.skipped_because]}</td>
             {:else}
               <td>{say.tally(run.completed, run.failed, run.waiting)}</td>
-              <td class="figures" data-label={shared.duration}>{took(run.duration_ms)}</td>
-              <td class="figures">{size(run.bytes)}</td>
-              <td class="figures">
+              <td class="tabular" data-label={shared.duration}>{took(run.duration_ms)}</td>
+              <td class="tabular">{size(run.bytes)}</td>
+              <td class="tabular">
                 {rate === null ? '' : speed(rate.mbps)}
                 {#if rate?.warning}<span class="small" class:warn={rate.limiter === 'link'}>
                     {say.limiters[rate.limiter]}

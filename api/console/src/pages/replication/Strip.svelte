@@ -50,7 +50,7 @@
       {/if}
     {/each}
     <span></span>
-    <div class="axis dim small figures" aria-hidden="true">
+    <div class="axis dim small tabular" aria-hidden="true">
       {#each hours(begin) as at (at)}<span style:left="{place(at, 0, begin).left}%">
           {String(new Date(at).getHours()).padStart(2, '0')}:00
         </span>{/each}

@@ -40,11 +40,11 @@
           </th>
           {#each FATES as fate (fate)}
             {@const { length } = host[fate]}
-            <td class="figures" class:dim={length === 0} data-fate={length === 0 ? undefined : fate}>
+            <td class="tabular" class:dim={length === 0} data-fate={length === 0 ? undefined : fate}>
               {formatNumber(length)}
             </td>
           {/each}
-          <td class="figures">
+          <td class="tabular">
             {#if host.loss_seconds === null}<span class="dim">
                 –
               </span>{:else if host.loss_seconds === 0}{say.noLoss}{:else}{say.upTo(

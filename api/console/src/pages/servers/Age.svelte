@@ -12,7 +12,7 @@
 {#if recovery === null}
   <span class="dim nowrap">{say.notReplicated}</span>
 {:else}
-  <span class="figures nowrap" class:late={recovery.late}>
+  <span class="tabular nowrap" class:late={recovery.late}>
     {recovery.age_seconds === null
       ? say.noPointYet
       : say.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${say.late}` : ''}

@@ -19,7 +19,7 @@
 <State
   {...lampOf(server, alerts)}
 />{#if !showsPast() && server.state === 'stopping' && deadline !== undefined && deadline > clock.now}
-  <div class="dim small figures nowrap" role="timer">
+  <div class="dim small tabular nowrap" role="timer">
     {words.servers.forcedIn(duration(deadline - clock.now))}
   </div>
 {/if}

@@ -58,7 +58,7 @@
 {#snippet age(kind: 'copy' | 'backup', text: string | null)}
   {@const isMissing = server.troubles.includes(`no_${kind}`)}
   {@const isLate = server.troubles.includes(`late_${kind}`)}
-  <td class="figures" class:warn={isMissing || isLate} data-label={say[kind]}>
+  <td class="tabular" class:warn={isMissing || isLate} data-label={say[kind]}>
     <span class="nowrap">{isMissing ? say.missing : (text ?? '–')}</span>{isLate ? `, ${say.late}` : ''}
   </td>
 {/snippet}
@@ -68,7 +68,7 @@
   <th scope="row" class="wide">
     <a class="name" href={page} title={server.name}><strong>{server.name}</strong></a>
     <div class="dim small nowrap">
-      {#each shown as address (address)}<div class="figures">{address}</div>{:else}{say.isolated}{/each}
+      {#each shown as address (address)}<div class="tabular">{address}</div>{:else}{say.isolated}{/each}
       {#if server.service.pbx}<div class="short" title={server.service.pbx}>{server.service.pbx}</div>{/if}
       {#if more > 0}<a class="line" href="{page}?part=network">{say.moreAddresses(more)}</a>{/if}
     </div>

@@ -60,7 +60,7 @@
 <figure bind:clientWidth={width}>
   <figcaption>
     <strong>{title}</strong>
-    {#each lines as one, place (place)}<span class="figures nowrap" class:second={place > 0}>
+    {#each lines as one, place (place)}<span class="tabular nowrap" class:second={place > 0}>
         {one.name}
         {reading(one)}
       </span>{/each}

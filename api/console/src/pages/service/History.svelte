@@ -28,8 +28,8 @@
   const stepMs = $derived((history.value?.step_seconds ?? 60) * 1000);
   const to = $derived(Math.ceil(clock.now / stepMs) * stepMs);
   const from = $derived(Math.min(items[0]?.at ?? to, to - LEAST_STEPS * stepMs));
-  const of = (figure: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({
-    points: items.map(({ at, [figure]: value }) => ({ at, value: value === null ? null : value / unit })),
+  const of = (metric: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({
+    points: items.map(({ at, [metric]: value }) => ({ at, value: value === null ? null : value / unit })),
   });
   const graphs = $derived([
     { title: say.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },

@@ -30,13 +30,13 @@
   const say = words.service;
   const phones = polledPhones(() => (showsPast() ? null : `/vps/${reported.id}/phones`));
   const troubles = new Later(() => import('./Troubles.svelte'));
-  const figures = new Later(() => import('./Figures.svelte'));
+  const metrics = new Later(() => import('./Metrics.svelte'));
   const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => phones.follow());
   $effect(() => void troubles.load());
   $effect(() => void outages.load());
   $effect(() => {
-    if (!showsPast()) void figures.load();
+    if (!showsPast()) void metrics.load();
   });
 
   /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
@@ -72,7 +72,7 @@
 {#if troubles.Component !== null}<troubles.Component {server} {alerts} phones={phones.value?.items ?? []} />{/if}
 
 {#if outages.Component !== null}<outages.Component server={reported.id} isLastDay />{/if}
-{#if figures.Component !== null && !showsPast()}<figures.Component
+{#if metrics.Component !== null && !showsPast()}<metrics.Component
     {server}
     failing={phones.value?.failing ?? []}
     {load}

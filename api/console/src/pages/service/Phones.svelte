@@ -73,7 +73,7 @@
             </td>
           {/if}
           <td class="cut"><UserAgent text={phone.user_agent} known={false} /></td>
-          <td class="figures nowrap">
+          <td class="tabular nowrap">
             <span class:lapsed={!phone.registered}>
               {(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}
             </span>

@@ -36,7 +36,7 @@
       .join(' ');
   }
 
-  function figures(made: TestCall): [string, string | null][] {
+  function metrics(made: TestCall): [string, string | null][] {
     if (made.setup_ms === null) return [];
     return [
       [say.setup, `${made.setup_ms}\u00a0ms`],
@@ -61,7 +61,7 @@
     <p class="dim">{mode === 'off' ? say.isOff : say.about}</p>
     {#if last !== null}<p class:warn={!last.works}>{verdict(last)}</p>{/if}
     {#if ofCopy !== null}<p class:warn={!ofCopy.works}>{verdict(ofCopy)}</p>{/if}
-    <Facts facts={[...(last === null ? [] : figures(last)), [say.account, account], [say.echo, echo]]} />
+    <Facts facts={[...(last === null ? [] : metrics(last)), [say.account, account], [say.echo, echo]]} />
   </Section>
   {#if isAsked}<TestCallForm {server} before={calls.value} onclose={() => (isAsked = false)} />{/if}
 {/if}

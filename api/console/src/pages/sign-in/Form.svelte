@@ -33,7 +33,7 @@
 <form onsubmit={send} novalidate>
   {@render children()}
   <p role="alert"><Message text={visible(sending.message)} /></p>
-  <button type="submit" class="button main figures" aria-disabled={sending.busy || wait > 0}>
+  <button type="submit" class="button main tabular" aria-disabled={sending.busy || wait > 0}>
     {#if wait > 0}{words.signIn.again(duration(wait))}{:else if sending.busy}{words.signIn
         .busy}{:else}{submit}{/if}
   </button>

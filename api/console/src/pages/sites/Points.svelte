@@ -59,7 +59,7 @@
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>
             <td><When at={point.taken_at} /></td>
-            <td class="wide figures" data-label={say.heldUntil} title={fullTime(point.held_until)}>
+            <td class="wide tabular" data-label={say.heldUntil} title={fullTime(point.held_until)}>
               {instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}
             </td>
             <td class="wide" data-label={say.lastRestoreTest}>

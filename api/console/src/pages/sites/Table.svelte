@@ -40,7 +40,7 @@
               at={site.newest_point_at}
             />{/if}
         </td>
-        <td class="wide figures" data-label={last}>
+        <td class="wide tabular" data-label={last}>
           {#if !isTarget}{space(site.used_bytes ?? 0, site.quota_bytes)}
           {:else}<a href="/sites/{site.name}?part=replication">
               {site.jobs.join(', ') || words.jobs.add.replication}

@@ -110,7 +110,7 @@
             <td>{kind}</td>
             <td class="mono wide location">{location}</td>
             {#if !showsPast()}
-              <td class="figures wide space">
+              <td class="tabular wide space">
                 {#if total !== null && free !== null}
                   <Meter used={total - free} most={total} isTight={pool.nearly_full} label={say.used} />
                   {say.free(size(free), size(total))}

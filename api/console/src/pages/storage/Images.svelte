@@ -75,7 +75,7 @@
               <strong>{image.name}</strong>
               <div class="dim small"><bdi>{visible(image.source ?? '')}</bdi></div>
             </th>
-            <td class="figures nowrap" data-label={say.size}>{size(image.size_bytes)}</td>
+            <td class="tabular nowrap" data-label={say.size}>{size(image.size_bytes)}</td>
             {#if hasPlaces}<td data-label={say.unpackedOn}>
                 {image.places.map(({ host, pool }) => `${host.name} (${pool})`).join(', ')}
               </td>{/if}

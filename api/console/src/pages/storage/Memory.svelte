@@ -32,7 +32,7 @@
   {/snippet}
   <Loading of={capacity} />
   {#if capacity.value !== null}
-    <table class="rows figures" aria-label={say.memory}>
+    <table class="rows tabular" aria-label={say.memory}>
       <thead>
         <tr><th>{shared.host}</th><th>{shared.memory}</th><th>{say.booked}</th><th>{say.left}</th></tr>
       </thead>

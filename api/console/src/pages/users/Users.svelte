@@ -99,7 +99,7 @@
           <td data-label={shared.secondFactor} data-state={user.second_factor}>
             {shared.factor[user.second_factor]}
           </td>
-          <td data-label={words.titles.tokens} class="figures">{user.tokens}</td>
+          <td data-label={words.titles.tokens} class="tabular">{user.tokens}</td>
           <td data-label={say.signedIn}>
             {#if user.signed_in_at === null}{shared.never}{:else}<When at={user.signed_in_at} />{/if}
           </td>

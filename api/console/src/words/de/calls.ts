@@ -107,18 +107,18 @@ export const calls: Words['calls'] = {
     server: 'Es liegt am Server oder seinem Host',
     unknown: 'Die Messwerte entscheiden nicht, woran es liegt',
   },
-  figures: (loss, jitter) => `${loss} verloren oder verspätet, ${jitter} Jitter`,
+  metrics: (loss, jitter) => `${loss} verloren oder verspätet, ${jitter} Jitter`,
   findings: {
-    arrives_bad: (peer, figures) => `Der Ton von ${peer} kommt schon schlecht an: ${figures}.`,
-    many_arrive_bad: (peer, figures) =>
-      `Der Ton von ${peer} kommt schlecht an, wie bei den meisten Gegenstellen des Hosts: ${figures}.`,
-    both_arrive_bad: (_peer, figures) => `Der Ton kommt von beiden Seiten schlecht an: ${figures}.`,
-    leaves_worse: (peer, figures) =>
-      `Der Ton zu ${peer} verlässt den Server schlechter, als er ankam: ${figures}.`,
-    leaves_bad: (peer, figures) =>
-      `Der Ton zu ${peer} verlässt den Server schlecht, und seine Quelle war nicht zu sehen: ${figures}.`,
-    lost_on_the_way: (peer, figures) =>
-      `Der Ton verlässt den Server einwandfrei, doch laut ${peer}: ${figures}.`,
+    arrives_bad: (peer, metrics) => `Der Ton von ${peer} kommt schon schlecht an: ${metrics}.`,
+    many_arrive_bad: (peer, metrics) =>
+      `Der Ton von ${peer} kommt schlecht an, wie bei den meisten Gegenstellen des Hosts: ${metrics}.`,
+    both_arrive_bad: (_peer, metrics) => `Der Ton kommt von beiden Seiten schlecht an: ${metrics}.`,
+    leaves_worse: (peer, metrics) =>
+      `Der Ton zu ${peer} verlässt den Server schlechter, als er ankam: ${metrics}.`,
+    leaves_bad: (peer, metrics) =>
+      `Der Ton zu ${peer} verlässt den Server schlecht, und seine Quelle war nicht zu sehen: ${metrics}.`,
+    lost_on_the_way: (peer, metrics) =>
+      `Der Ton verlässt den Server einwandfrei, doch laut ${peer}: ${metrics}.`,
     peer_silent: (peer) => `Von ${peer} kommt kein Ton an. Prüfen Sie NAT und Firewalls.`,
     server_silent: (peer) => `Der Server sendet keinen Ton zu ${peer}.`,
     none_leaves: (peer) => `Zu ${peer} geht kein Ton, und seine Quelle war nicht zu sehen.`,

@@ -107,19 +107,19 @@ export const calls = {
     server: 'the fault is in the server or its host',
     unknown: 'the evidence does not decide whose fault it is',
   },
-  figures: (loss: string, jitter: string) => `${loss} lost or late, ${jitter} of jitter`,
+  metrics: (loss: string, jitter: string) => `${loss} lost or late, ${jitter} of jitter`,
   findings: {
-    arrives_bad: (peer: string, figures: string) =>
-      `The audio from ${peer} is already bad when it arrives: ${figures}.`,
-    many_arrive_bad: (peer: string, figures: string) =>
-      `The audio from ${peer} arrives bad, like that of most peers of the host: ${figures}.`,
-    both_arrive_bad: (_peer: string, figures: string) => `The audio arrives bad from both ends: ${figures}.`,
-    leaves_worse: (peer: string, figures: string) =>
-      `The audio to ${peer} leaves the server worse than it arrived: ${figures}.`,
-    leaves_bad: (peer: string, figures: string) =>
-      `The audio to ${peer} leaves the server bad, and its source was not seen: ${figures}.`,
-    lost_on_the_way: (peer: string, figures: string) =>
-      `The audio leaves the server intact, but ${peer} reports ${figures}.`,
+    arrives_bad: (peer: string, metrics: string) =>
+      `The audio from ${peer} is already bad when it arrives: ${metrics}.`,
+    many_arrive_bad: (peer: string, metrics: string) =>
+      `The audio from ${peer} arrives bad, like that of most peers of the host: ${metrics}.`,
+    both_arrive_bad: (_peer: string, metrics: string) => `The audio arrives bad from both ends: ${metrics}.`,
+    leaves_worse: (peer: string, metrics: string) =>
+      `The audio to ${peer} leaves the server worse than it arrived: ${metrics}.`,
+    leaves_bad: (peer: string, metrics: string) =>
+      `The audio to ${peer} leaves the server bad, and its source was not seen: ${metrics}.`,
+    lost_on_the_way: (peer: string, metrics: string) =>
+      `The audio leaves the server intact, but ${peer} reports ${metrics}.`,
     peer_silent: (peer: string) => `No audio arrives from ${peer}. Look at NAT and firewalls.`,
     server_silent: (peer: string) => `The server sends no audio to ${peer}.`,
     none_leaves: (peer: string) => `No audio leaves for ${peer}, and its source was not seen.`,
