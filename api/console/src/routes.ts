@@ -90,8 +90,8 @@ const PLACES: readonly Place[] = [
   },
   {
     path: '/partners',
-    name: words.titles.partners,
-    load: withWords(['partners'], () => import('./pages/partners/Partners.svelte')),
+    name: words.titles.knownSources,
+    load: withWords(['known-sources'], () => import('./pages/known-sources/KnownSources.svelte')),
     key: 'z',
     needs: 'sip.read',
   },
@@ -354,7 +354,7 @@ function entriesOfCustomer(): Entry[] {
 const OTHERS: readonly (Page & { path: RegExp })[] = [
   {
     path: /^\/ip\/[^/]+$/,
-    load: withWords(['ip', 'attack-log', 'partners'], () => import('./pages/ip/Ip.svelte')),
+    load: withWords(['ip', 'attack-log', 'known-sources'], () => import('./pages/ip/Ip.svelte')),
     needs: 'sip.read',
   },
   {

@@ -20,7 +20,7 @@ export type Part =
   | 'notifications'
   | 'overview'
   | 'outages'
-  | 'partners'
+  | 'known-sources'
   | 'sessions'
   | 'setup'
   | 'access'

@@ -24,7 +24,7 @@ const PARTS = {
   lists: 'lists',
   notifications: 'notifications',
   overview: 'overview',
-  partners: 'partners',
+  knownSources: 'known-sources',
   setup: 'setup',
   access: 'access',
   audit: 'audit',

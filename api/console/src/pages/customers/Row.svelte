@@ -18,10 +18,10 @@
 
   const say = words.customers;
   const shared = words.access;
-  const { name, users, state: standing, health } = $derived(customer);
+  const { name, users, state: customerState, health } = $derived(customer);
   const title = $derived(visible(customer.display_name ?? name));
   const mayInvite = $derived(may('user.read') && mayAct('user.edit'));
-  const mayRemove = $derived(mayAct('partition.edit') && name !== 'system' && standing !== 'removing');
+  const mayRemove = $derived(mayAct('partition.edit') && name !== 'system' && customerState !== 'removing');
 </script>
 
 <tr>
@@ -31,7 +31,7 @@
     </strong>
     {#if name === 'system'}<span class="dim small">{say.system}</span>{/if}
   </th>
-  <td class="wide"><State {...lampOf(standing, health)} /></td>
+  <td class="wide"><State {...lampOf(customerState, health)} /></td>
   {#if health !== null}
     {#each ['phones', 'calls'] as const as what (what)}
       <td class="number nowrap" data-label={say[what]}>

@@ -14,10 +14,10 @@ interface Lamp {
 }
 
 /** The worst that is known. Only registered phones make it green: a server that runs proves nothing. */
-export function lampOf(standing: string, health: Health | null): Lamp {
+export function lampOf(customerState: string, health: Health | null): Lamp {
   const say = words.customers.health;
   const trouble = (tone: 'warn' | 'bad', text: string): Lamp => ({ state: 'running', tone, text });
-  if (standing !== 'active') return { state: 'stopped', text: words.customers.states[standing] ?? standing };
+  if (customerState !== 'active') return { state: 'stopped', text: words.customers.states[customerState] ?? customerState };
   if (health === null) return { state: 'running', text: say.active };
   if (health.down > 0) return trouble('bad', say.down(health.down));
   if (health.failing > 0) return trouble('bad', say.failing(health.failing));

@@ -8,7 +8,7 @@
   import { questions } from '../../state/questions.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import { authorities, type Authority } from './standing';
+  import { authorities, type Authority } from './quorum';
 
   const { cluster }: { cluster: Cluster } = $props();
 

@@ -5,7 +5,7 @@
   import Authorities from './Authorities.svelte';
   import Members from './Members.svelte';
   import Projections from './Projections.svelte';
-  import Stands from './Stands.svelte';
+  import QuorumSummary from './QuorumSummary.svelte';
   import Tasks from './Tasks.svelte';
 
   const cluster = $derived(hosts.cluster);
@@ -16,7 +16,7 @@
 {#if cluster === null}
   <p class="dim loading" aria-busy="true">{words.health.loading}</p>
 {:else}
-  <Stands {cluster} />
+  <QuorumSummary {cluster} />
   <Members {cluster} />
   <Projections />
   <Tasks />

@@ -10,7 +10,7 @@
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import When from '../../components/When.svelte';
-  import { cannotLead } from './standing';
+  import { cannotLead } from './quorum';
 
   const { cluster }: { cluster: Cluster } = $props();
 

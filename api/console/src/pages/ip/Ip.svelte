@@ -75,14 +75,14 @@
   );
   const blocks = new Later(() => import('./Blocks.svelte'));
   const notes = new Later(() => import('./Notes.svelte'));
-  const standing = new Later(() => import('./Standing.svelte'));
+  const knownAt = new Later(() => import('./KnownAt.svelte'));
   const phones = laterWithTexts(() => import('../service/AtAddress.svelte'), 'service');
 
   $effect(() => {
     if (it !== null && route.at === null && may('vps.read')) void phones.load();
     if (hasBlocks) void blocks.load();
     if (it?.notes.length) void notes.load();
-    if (it?.standing.length) void standing.load();
+    if (it?.standing.length) void knownAt.load();
   });
   $effect(() => {
     if (isRight) return told.follow();
@@ -159,7 +159,7 @@
             isSparedHere={it.never_dropped_here !== null}
           />{/if}
         {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={it.blocks} />{/if}
-        {#if it.standing.length > 0 && standing.Component !== null}<standing.Component told={it} />{/if}
+        {#if it.standing.length > 0 && knownAt.Component !== null}<knownAt.Component told={it} />{/if}
         {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
         {#if it.notes.length > 0 && notes.Component !== null}<notes.Component notes={it.notes} />{/if}
       </div>

@@ -10,7 +10,7 @@ export const titles = {
   attacks: 'Angriffsprotokoll',
   deny: 'Sperrliste',
   allow: 'Erlaubnisliste',
-  partners: 'Bekannte Quellen',
+  knownSources: 'Bekannte Quellen',
   servers: 'Server',
   sites: 'Standorte',
   replication: 'Replikation',

@@ -32,7 +32,7 @@ import type { outages } from './outages';
 import type { overview } from './overview';
 import type { ownProtection } from './own-protection';
 import type { customers } from './customers';
-import type { partners } from './partners';
+import type { knownSources } from './known-sources';
 import type { profile } from './profile';
 import type { readiness } from './readiness';
 import type { repositories } from './repositories';
@@ -60,7 +60,7 @@ export type Words = typeof common & {
   ip: typeof ip;
   firewall: typeof firewall;
   endpoints: typeof endpoints;
-  partners: typeof partners;
+  knownSources: typeof knownSources;
   hosts: typeof hosts;
   health: typeof health;
   errors: typeof errors;

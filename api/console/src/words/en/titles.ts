@@ -10,7 +10,7 @@ export const titles = {
   attacks: 'Attack log',
   deny: 'Denylist',
   allow: 'Allowlist',
-  partners: 'Known sources',
+  knownSources: 'Known sources',
   servers: 'Servers',
   sites: 'Sites',
   replication: 'Replication',

@@ -2,32 +2,32 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Cluster, Host } from '../../lib/dto';
-  import { standing } from './standing';
+  import { quorumOf } from './quorum';
 
   const { cluster }: { cluster: Cluster } = $props();
 
   const say = words.health;
   const list = new Intl.ListFormat(words.locale);
-  const now = $derived(standing(cluster));
+  const quorum = $derived(quorumOf(cluster));
   const tone = $derived(
-    now.is !== 'led' ? 'bad' : now.silent.length + now.behind.length > 0 || now.hosts === 1 ? 'warn' : 'good',
+    quorum.is !== 'led' ? 'bad' : quorum.silent.length + quorum.behind.length > 0 || quorum.hosts === 1 ? 'warn' : 'good',
   );
 
   const names = (some: readonly Host[]) => list.format(some.map((host) => host.name));
 
   const lead = $derived.by(() => {
-    const { hosts, silent, behind } = now;
-    if (now.is === 'electing') return say.electing;
-    if (now.is === 'halted') return say.halted(names(silent));
+    const { hosts, silent, behind } = quorum;
+    if (quorum.is === 'electing') return say.electing;
+    if (quorum.is === 'halted') return say.halted(names(silent));
     if (silent.length > 0) return say.silent(hosts, names(silent), silent.length);
     if (behind.length > 0) return say.behind(hosts, names(behind), behind.length);
     return hosts === 1 ? say.alone : say.inStep(hosts);
   });
   const more = $derived.by(() => {
-    if (now.is === 'electing') return say.electingMore;
-    if (now.is === 'halted') return say.haltedMore;
-    if (now.hosts === 1) return say.aloneMore;
-    return now.spare > 0 ? say.survives(now.spare) : say.survivesNone;
+    if (quorum.is === 'electing') return say.electingMore;
+    if (quorum.is === 'halted') return say.haltedMore;
+    if (quorum.hosts === 1) return say.aloneMore;
+    return quorum.spare > 0 ? say.survives(quorum.spare) : say.survivesNone;
   });
 </script>
 
@@ -37,7 +37,7 @@
     <a href="/events" title={say.termTitle}>{say.facts(cluster.term, cluster.commit)}</a>
   </p>
 </section>
-{#if now.is !== 'led'}
+{#if quorum.is !== 'led'}
   <div class="still">
     <div>
       <h2>{say.stillWorks}</h2>

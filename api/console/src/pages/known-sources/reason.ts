@@ -1,11 +1,11 @@
 /** Why a source has standing, in the user's language. Pure. */
 
-import type { Standing } from '../../lib/dto';
+import type { KnownSource } from '../../lib/dto';
 import { visible } from '../../lib/text';
 import { words } from '../../words';
 
-export function reasonOf({ accounts, shared_port, trunk, partner, removed_by }: Standing): string {
-  const text = words.partners;
+export function reasonOf({ accounts, shared_port, trunk, partner, removed_by }: KnownSource): string {
+  const text = words.knownSources;
   if (removed_by !== null) return text.removedBy(visible(removed_by));
   return [accounts > 0 && text.accounts(accounts, shared_port), trunk && text.trunk, partner && text.partner]
     .filter(Boolean)

@@ -2,8 +2,8 @@
 import type { Words } from '../en';
 import { many } from './counts';
 
-export const partners: Words['partners'] = {
-  standing: 'Bekannte Quelle',
+export const knownSources: Words['knownSources'] = {
+  knownSource: 'Bekannte Quelle',
   about:
     'Eine Quelle ist bei einer Telefonanlage bekannt, wenn von ihr aus Konten funktionieren oder wenn sie ein Trunk oder Geschäftspartner dieser Telefonanlage ist. Eine bekannte Quelle hat dort ein höheres Rate-Limit für Authentifizierungsfehler, ist aber nie davon ausgenommen.',
   results: (n) => many(n, 'Eintrag', 'Einträge'),

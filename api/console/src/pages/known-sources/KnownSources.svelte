@@ -2,7 +2,7 @@
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
-  import type { Standing } from '../../lib/dto';
+  import type { KnownSource } from '../../lib/dto';
   import { Listing } from '../../state/listing.svelte';
   import { route } from '../../state/route.svelte';
   import Choice from '../../components/Choice.svelte';
@@ -11,8 +11,8 @@
   import Search from '../../components/Search.svelte';
   import Rows from './Rows.svelte';
 
-  const text = words.partners;
-  const list = new Listing<Standing>(() => '/partners', { params: ['q', 'kind'] });
+  const text = words.knownSources;
+  const list = new Listing<KnownSource>(() => '/partners', { params: ['q', 'kind'] });
 
   $effect(() => {
     void route.search;
@@ -23,7 +23,7 @@
   const rows = $derived(list.answer?.items ?? []);
 </script>
 
-<Head title={words.titles.partners} about={total === null ? '' : text.results(total)} />
+<Head title={words.titles.knownSources} about={total === null ? '' : text.results(total)} />
 <p class="dim lead">{text.about}</p>
 
 {#if total !== 0 || list.filtered}

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { sampleHost } from '../../lib/samples';
-import { authorities, cannotLead, standing } from './standing';
+import { authorities, cannotLead, quorumOf } from './quorum';
 
 const SILENT = { status: 'inactive', role: 'unknown', unknown_since: '2026-01-02T02:50:00.000000Z' } as const;
 const hosts = (silent: number, of: number) =>
@@ -21,17 +21,17 @@ test.each([
   // The fourth host has no vote.
   [1, 4, 1],
 ])('with %i of %i hosts silent, %i more may fail', (silent, of, spare) => {
-  expect(standing({ hosts: hosts(silent, of), leader: '1' })).toMatchObject({ is: 'led', spare });
+  expect(quorumOf({ hosts: hosts(silent, of), leader: '1' })).toMatchObject({ is: 'led', spare });
 });
 
 test('without a leader it is an election or a missing majority', () => {
-  expect(standing({ hosts: hosts(1, 3), leader: null }).is).toBe('electing');
-  expect(standing({ hosts: hosts(2, 3), leader: null }).is).toBe('halted');
+  expect(quorumOf({ hosts: hosts(1, 3), leader: null }).is).toBe('electing');
+  expect(quorumOf({ hosts: hosts(2, 3), leader: null }).is).toBe('halted');
 });
 
 test('a few entries on their way are not a delay', () => {
   const behind = [sampleHost({ lag: 3 }), sampleHost({ id: '2', lag: 4000 })];
-  expect(standing({ hosts: behind, leader: '1' }).behind.map(({ id }) => id)).toEqual(['2']);
+  expect(quorumOf({ hosts: behind, leader: '1' }).behind.map(({ id }) => id)).toEqual(['2']);
 });
 
 test('only a follower that is up to date can lead', () => {

@@ -1,8 +1,8 @@
 /** Known sources of telephone systems, in English. */
 import { many } from './counts';
 
-export const partners = {
-  standing: 'Known source',
+export const knownSources = {
+  knownSource: 'Known source',
   about:
     'A source is known at a telephone system if accounts work from it, or if it is a trunk or a business partner of that system. A known source has a higher rate limit for failed authentications there, but is never exempt from it.',
   results: (n: number) => many(n, 'entry', 'entries'),

@@ -6,7 +6,7 @@ import type { Cluster, Host } from '../../lib/dto';
 /** Under attack, a few entries are always on their way to the other hosts. */
 const IN_STEP = 50;
 
-export interface Standing {
+export interface Quorum {
   /** `electing`: a majority answers, and chooses a leader. `halted`: no majority answers. */
   is: 'led' | 'electing' | 'halted';
   hosts: number;
@@ -16,7 +16,7 @@ export interface Standing {
   spare: number;
 }
 
-export function standing({ hosts, leader }: Pick<Cluster, 'hosts' | 'leader'>): Standing {
+export function quorumOf({ hosts, leader }: Pick<Cluster, 'hosts' | 'leader'>): Quorum {
   const heard = hosts.filter(isHeard);
   const silent = hosts.filter((host) => !isHeard(host));
   const answering = heard.filter((host) => host.role !== 'learner').length;

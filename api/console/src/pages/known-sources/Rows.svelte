@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import type { Standing, Written } from '../../lib/dto';
+  import type { KnownSource, Written } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
   import { attempt } from '../../state/attempt';
   import { clock } from '../../state/clock.svelte';
@@ -14,9 +14,9 @@
   import When from '../../components/When.svelte';
   import { reasonOf } from './reason';
 
-  const { rows, onchange }: { rows: readonly Standing[]; onchange: () => unknown } = $props();
+  const { rows, onchange }: { rows: readonly KnownSource[]; onchange: () => unknown } = $props();
 
-  const text = words.partners;
+  const text = words.knownSources;
 
   /** It cannot be undone, so it asks first. */
   async function remove(source: string): Promise<void> {

@@ -5,13 +5,13 @@
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import Victim from '../../components/Victim.svelte';
-  import { reasonOf } from '../partners/reason';
+  import { reasonOf } from '../known-sources/reason';
 
   const { told }: { told: Explanation } = $props();
 </script>
 
 <section>
-  <h2>{words.partners.standing}</h2>
+  <h2>{words.knownSources.knownSource}</h2>
   <ul>
     {#each told.standing as row (row.system)}
       <li>
@@ -22,12 +22,12 @@
             customer={row.customer}
           />{/if}
         <time class="dim" datetime={row.until}>
-          {words.partners.untilTime(shortTime(row.until, clock.now))}
+          {words.knownSources.untilTime(shortTime(row.until, clock.now))}
         </time>
       </li>
     {/each}
   </ul>
-  <p class="small"><a href="/partners?q={encodeURIComponent(told.address)}">{words.partners.showList}</a></p>
+  <p class="small"><a href="/partners?q={encodeURIComponent(told.address)}">{words.knownSources.showList}</a></p>
 </section>
 
 <style>
