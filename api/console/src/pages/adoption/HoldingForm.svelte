@@ -78,7 +78,7 @@
 >
   {#if !held.described}<Remark>{say.asks}</Remark>{/if}
   {#if held.has_old_volume}<p>{say.oldVolume}</p>{/if}
-  {#if !isServer && held.new_copies > 0}<p>{say.onlyCopies(held.new_copies)}</p>{/if}
+  {#if !isServer && held.new_copies > 0}<p>{say.onlySnapshots(held.new_copies)}</p>{/if}
   {#if isServer || !held.described}<Field
       name="name"
       autocapitalize="off"

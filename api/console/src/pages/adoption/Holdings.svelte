@@ -70,7 +70,7 @@
               {/each}
             </td>
             <td class="wide" class:dim={held.new_copies === 0} data-label={say.copies}>
-              {say.newCopies(held.new_copies)}
+              {say.newSnapshots(held.new_copies)}
             </td>
             <td class="act wide">
               {#if isNew || held.has_old_volume || held.new_copies > 0}<Act

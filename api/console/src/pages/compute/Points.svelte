@@ -59,14 +59,14 @@
   async function remove({ id, vps: server, taken_at: at }: Point): Promise<void> {
     if (
       !(await questions.ask({
-        title: say.removeCopy(server.name),
-        text: say.removeCopyMore(fullTime(at)),
+        title: say.removePoint(server.name),
+        text: say.removePointMore(fullTime(at)),
         yes: say.remove,
         typed: server.name,
       }))
     )
       return;
-    await act(server.name, say.copyRemoved, () => api.write('DELETE', `/points/${id}`));
+    await act(server.name, say.pointRemoved, () => api.write('DELETE', `/points/${id}`));
   }
 
   const restoreForm = laterWithTexts(() => import('./RestoreForm.svelte'));

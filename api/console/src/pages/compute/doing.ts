@@ -60,7 +60,7 @@ export function doing(
 }
 
 const WAITS = {
-  older_copy: 'olderCopy',
+  older_copy: 'olderReplica',
   host_silent: 'hostSilent',
   engines_silent: 'enginesSilent',
   long_lease: 'stopped',

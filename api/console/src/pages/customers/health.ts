@@ -40,7 +40,7 @@ export function counted(health: Health, what: 'phones' | 'calls'): string {
 export function gapOf(customer: string, health: Health): { text: string; href: string } | null {
   const say = words.customers.health;
   const gap = (text: string, view = {}) => ({ text, href: `/servers${query({ customer, ...view })}` });
-  if (health.no_copy > 0) return gap(say.noCopy(health.no_copy), { only: 'no_copy' });
+  if (health.no_copy > 0) return gap(say.noReplica(health.no_copy), { only: 'no_copy' });
   if (health.not_failing_over > 0) return gap(say.noFailover(health.not_failing_over));
   if (health.no_backup > 0) return gap(say.noBackup(health.no_backup), { only: 'no_backup' });
   return health.safe || health.servers === 0 ? null : gap(say.lateBackup, { sort: '-backup' });

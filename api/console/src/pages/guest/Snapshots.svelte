@@ -62,7 +62,7 @@
     if (
       !(await questions.ask({
         title: shared.named(shared.remove, label),
-        text: shared.removeCopyMore(fullTime(at)),
+        text: shared.removePointMore(fullTime(at)),
         yes: shared.remove,
       }))
     )

@@ -18,7 +18,7 @@
     fail_over: safe,
     switched_off: off,
   } = usage.if_it_dies}
-  {#if lost > 0}<a class="bad" href="/servers?host={id}&only=no_copy">{say.noCopy(lost)}</a>{/if}
+  {#if lost > 0}<a class="bad" href="/servers?host={id}&only=no_copy">{say.noReplica(lost)}</a>{/if}
   {#if waiting > 0}<a class="warn" href="/recovery">{say.wait(waiting)}</a>{/if}
   {#if safe > 0}<div class="good">{say.failOver(safe)}</div>{/if}
   {#if off > 0}<div class="dim small">{say.off(off)}</div>{/if}

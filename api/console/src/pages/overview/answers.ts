@@ -97,7 +97,7 @@ function hosts({ answers, hosts, health, survives }: Overview): Answer {
   const loss = Math.max(0, ...hosts.map((host) => host.loss_seconds ?? 0));
   const isEmpty = health.servers === 0;
   const troubles = [
-    ...counted(all('no_copy'), say.noCopy, '/servers?only=no_copy'),
+    ...counted(all('no_copy'), say.noReplica, '/servers?only=no_copy'),
     ...counted(all('need_a_person'), say.needPerson, '/recovery'),
     ...when(!isEmpty && hosts.some((host) => !host.keeps_majority), say.noMajority, '/cluster'),
   ];

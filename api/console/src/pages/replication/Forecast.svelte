@@ -20,6 +20,6 @@
 <Remark tone={mbps < LOW_MBPS ? 'warn' : 'plain'}>
   <p>{say.carries(measured.from.name, measured.to.name, speed(mbps))}</p>
   {#if mbps < LOW_MBPS}<p><strong>{say.underLow}</strong></p>{/if}
-  {#if bytes !== null}<p>{say.firstCopy(size(bytes), duration(seconds * 1000))}</p>{/if}
+  {#if bytes !== null}<p>{say.firstReplication(size(bytes), duration(seconds * 1000))}</p>{/if}
   {#if seconds > wish.every * 60}<p>{say.longerThanCycle}</p>{/if}
 </Remark>

@@ -7,7 +7,7 @@
   import { may } from '../../state/session.svelte';
   import Select from '../../components/Select.svelte';
   import type { Dataset, DefaultsEffect } from '../compute/dto';
-  import { capital, COPY_CYCLES, every, summary, usableDatasets, type Choice } from './settings';
+  import { capital, REPLICATION_CYCLES, every, summary, usableDatasets, type Choice } from './settings';
 
   /** `isOfServer`: each choice can be left to the defaults. */
   let { wish = $bindable(), isOfServer = false }: { wish: Choice; isOfServer?: boolean } = $props();
@@ -38,7 +38,7 @@
 
 <Select label={say.copies} {hint} bind:value={wish.copy_every}>
   {@render usual()}
-  {#each COPY_CYCLES as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
+  {#each REPLICATION_CYCLES as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
   <option value="off">{say.off}</option>
 </Select>
 <Select label={say.failover} bind:value={wish.failover}>

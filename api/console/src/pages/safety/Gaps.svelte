@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import Act from '../../components/Act.svelte';
   import type { Gap } from '../compute/dto';
-  import { copyNow, lacking, resume, setOwn, testMail, whyNoDefaults } from './actions';
+  import { runNowFor, lacking, resume, setOwn, testMail, whyNoDefaults } from './actions';
   import { remedyOf, told, type Remedy } from './answer';
   import { laterBalance, laterDefaults } from './later';
   import Names from './Names.svelte';
@@ -29,7 +29,7 @@
 
   async function close(remedy: Remedy, { servers }: Gap): Promise<void> {
     if (remedy.is === 'settings') await setOwn(remedy.text, remedy.change, servers);
-    else if (remedy.is === 'replicate' || remedy.is === 'backup') await copyNow(remedy.is, servers);
+    else if (remedy.is === 'replicate' || remedy.is === 'backup') await runNowFor(remedy.is, servers);
     else if (remedy.is === 'resume') await resume(remedy.job);
     else if (remedy.is === 'test-mail') await testMail();
     else asked = remedy;

@@ -10,7 +10,7 @@
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import FailoverSwitch from '../servers/FailoverSwitch.svelte';
-  import { copyNow } from './actions';
+  import { runNowFor } from './actions';
   import Fate from './Fate.svelte';
   import { factsOf } from './settings';
 
@@ -36,14 +36,14 @@
       <Act
         kind="small"
         refused={server.replication_jobs.length === 0 ? say.notCopied : null}
-        onclick={() => copyNow('replicate', [server.name])}
+        onclick={() => runNowFor('replicate', [server.name])}
       >
-        {say.copyNow}
+        {say.replicateNow}
       </Act>
       <Act
         kind="small"
         refused={server.backup_jobs.length === 0 ? say.notBackedUp : null}
-        onclick={() => copyNow('backup', [server.name])}
+        onclick={() => runNowFor('backup', [server.name])}
       >
         {say.backUpNow}
       </Act>

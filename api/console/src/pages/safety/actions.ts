@@ -55,7 +55,7 @@ async function forEach(
   await refresh();
 }
 
-export async function copyNow(verb: 'replicate' | 'backup', names: readonly string[]): Promise<void> {
+export async function runNowFor(verb: 'replicate' | 'backup', names: readonly string[]): Promise<void> {
   const [only = '', second] = names;
   const text = words.safety.begun[verb](
     second === undefined ? visible(only) : words.compute.servers(names.length),

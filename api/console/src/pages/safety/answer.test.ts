@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import source from '../../../../../projections/src/readiness.rs?raw';
 import { safety as german } from '../../words/de/safety';
 import type { Gap, HostReadiness, Readiness, Survival } from '../compute/dto';
-import { alertsInWords, backupsInWords, copyCounts, fateInWords, remedyOf, told, worstFirst } from './answer';
+import { alertsInWords, backupsInWords, replicaCounts, fateInWords, remedyOf, told, worstFirst } from './answer';
 
 const gap = (kind: string, command = '', servers = ['pbx1']) =>
   ({ kind, servers, reason: 'a reason', command: `palisade ${command}` }) as Gap;
@@ -69,7 +69,7 @@ test('hosts with uncopied servers come first, and a server that needs no copy la
     host('c', { no_copy: ['z'], servers: [fate('no_copy', { gap: 'no_copy' })] }),
   ];
   expect(worstFirst(hosts).map(({ name }) => name)).toEqual(['c', 'b', 'a']);
-  expect(copyCounts({ hosts })).toEqual({ copied: 1, lacking: 1 });
+  expect(replicaCounts({ hosts })).toEqual({ copied: 1, lacking: 1 });
 });
 
 test('backups that are fresh say how many are outside, also if none is', () => {

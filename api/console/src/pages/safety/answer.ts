@@ -29,13 +29,13 @@ export function worstFirst(hosts: readonly HostReadiness[]): HostReadiness[] {
 }
 
 /** How many servers another host could start from a copy, and how many lack one. */
-export function copyCounts({ hosts }: Pick<Readiness, 'hosts'>): { copied: number; lacking: number } {
+export function replicaCounts({ hosts }: Pick<Readiness, 'hosts'>): { copied: number; lacking: number } {
   const servers = hosts.flatMap((host) => host.servers);
-  const uncopied = servers.filter(({ fate }) => fate === 'no_copy');
+  const unreplicated = servers.filter(({ fate }) => fate === 'no_copy');
   // A server that is left out for good has no gap.
   return {
-    copied: servers.length - uncopied.length,
-    lacking: uncopied.filter(({ gap }) => gap !== null).length,
+    copied: servers.length - unreplicated.length,
+    lacking: unreplicated.filter(({ gap }) => gap !== null).length,
   };
 }
 
@@ -92,7 +92,7 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return changeIn(command) ?? link('datasets', '/backups');
     case 'no_copy':
     case 'old_copy':
-      return { is: 'replicate', text: say.copyNow };
+      return { is: 'replicate', text: say.replicateNow };
     case 'not_proven':
       return { is: 'defaults', text: say.switchOn.proofs, change: { prove_every: SAFE.prove_every } };
     case 'proof_late':

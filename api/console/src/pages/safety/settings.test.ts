@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Dataset, Defaults } from '../compute/dto';
 import { CYCLES } from '../replication/wish';
 import { readSpan } from '../compute/spans';
-import { choiceOf, COPY_CYCLES, differences, factsOf, namesIn, summary, usableDatasets } from './settings';
+import { choiceOf, REPLICATION_CYCLES, differences, factsOf, namesIn, summary, usableDatasets } from './settings';
 
 const NEW: Defaults = {
   chosen: true,
@@ -32,7 +32,7 @@ test('defaults without copies promise no failover', () => {
 });
 
 test('a server has the cycles of a job', () => {
-  expect(COPY_CYCLES.map((cycle) => (readSpan(cycle) ?? 0) / 60)).toEqual(CYCLES);
+  expect(REPLICATION_CYCLES.map((cycle) => (readSpan(cycle) ?? 0) / 60)).toEqual(CYCLES);
 });
 
 test('an open repository is proposed before a pool, and one that is not open yet is left out', () => {

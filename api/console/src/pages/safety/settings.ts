@@ -7,7 +7,7 @@ import type { Dataset, Defaults, DefaultsChange, Server } from '../compute/dto';
 import { readSpan } from '../compute/spans';
 
 /** The times between two copies that the API takes. */
-export const COPY_CYCLES = ['1m', '5m', '15m', '30m', '1h', '2h', '4h', '6h', '8h', '12h', '24h'];
+export const REPLICATION_CYCLES = ['1m', '5m', '15m', '30m', '1h', '2h', '4h', '6h', '8h', '12h', '24h'];
 
 /** What a new cluster has. */
 export const SAFE = {
@@ -39,7 +39,7 @@ export function summary({ copy_every: cycle, failover, backup }: Defaults): stri
   const say = words.safety.summary;
   const copies =
     cycle === 'off'
-      ? [say.noCopies]
+      ? [say.noReplicas]
       : [say.copies(every(cycle)), failover === 'automatic' ? say.automatic : say.manual];
   return [...copies, backup === null ? say.noBackup : say.backup(visible(backup))].join(', ');
 }

@@ -10,7 +10,7 @@
 
   const say = words.servers;
   const mode = $derived(server.safety.taken_over);
-  const refused = $derived(hosts.writesRefused ?? (mode === null ? say.failoverNeedsCopy : null));
+  const refused = $derived(hosts.writesRefused ?? (mode === null ? say.failoverNeedsReplica : null));
 
   async function flip(): Promise<void> {
     if (refused !== null) return;

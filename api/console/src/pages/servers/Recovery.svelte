@@ -39,7 +39,7 @@
   const former = $derived(server.former_host?.name);
   const jobs = $derived<[string, string][]>([
     [say.replicatedBy, server.replication_jobs.join(', ') || say.noJobs],
-    [say.copiedTo, [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
+    [say.replicatedTo, [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
     [say.backedUpBy, server.backup_jobs.join(', ') || say.noJobs],
   ]);
 </script>

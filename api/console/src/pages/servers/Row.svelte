@@ -38,9 +38,9 @@
   );
   /** Seconds in each row would keep the whole table moving. */
   const old = (ms: number) => say.old(duration(ms < 60_000 ? Math.max(ms, 0) : ms - (ms % 60_000)));
-  const copyAge = $derived(server.recovery?.age_seconds ?? null);
+  const replicaAge = $derived(server.recovery?.age_seconds ?? null);
   const copied = $derived(
-    server.shared_with?.length ? say.shared.pool : copyAge === null ? null : old(copyAge * 1000),
+    server.shared_with?.length ? say.shared.pool : replicaAge === null ? null : old(replicaAge * 1000),
   );
   const backedUp = $derived(server.backup && old(clock.now - instant(server.backup.taken_at)));
 </script>

@@ -82,8 +82,8 @@ export function copies(
 ): { text: string; isBad: boolean } {
   const say = words.service;
   const age = recovery?.age_seconds ?? null;
-  const none = shared_with ? words.servers.shared.pool : say.noCopy;
-  const copy = age === null ? none : (recovery?.late ? say.lateCopy : say.copy)(duration(age * 1000));
+  const none = shared_with ? words.servers.shared.pool : say.noReplica;
+  const copy = age === null ? none : (recovery?.late ? say.lateReplica : say.copy)(duration(age * 1000));
   return {
     text: `${copy}, ${backedUp(backup, now)}.`,
     isBad: recovery?.late === true || backup?.passed === false,

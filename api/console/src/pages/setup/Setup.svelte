@@ -61,7 +61,7 @@
       () => import('../hosting-setup/Backups.svelte'),
       ['compute', 'jobs', 'backups', 'repositories', 'safety'],
     ),
-    copies: laterWithTexts(() => import('../hosting-setup/Copies.svelte'), ['compute', 'safety', 'servers']),
+    copies: laterWithTexts(() => import('../hosting-setup/Replicas.svelte'), ['compute', 'safety', 'servers']),
   };
   $effect(() => {
     if (isFurther(step)) void further[step].load();

@@ -18,7 +18,7 @@ export const adoption: Words['adoption'] = {
   empty: 'Dieser Pool enthält keinen Server.',
   networks: 'Netze',
   copies: 'Snapshots',
-  newCopies: (n) => (n === 0 ? 'keine aufzunehmen' : `${many(n, 'Snapshot', 'Snapshots')} aufzunehmen`),
+  newSnapshots: (n) => (n === 0 ? 'keine aufzunehmen' : `${many(n, 'Snapshot', 'Snapshots')} aufzunehmen`),
   states: { known: 'In diesem Cluster', new: 'Nicht aufgenommen', copies: 'Nur Snapshots' },
   undescribed: 'Einstellungen unbekannt',
   missing: 'fehlt in diesem Cluster',
@@ -27,7 +27,7 @@ export const adoption: Words['adoption'] = {
   asks: 'Eine frühere Version von Palisade hat diese Daten ohne ihre Einstellungen geschrieben. Prüfen Sie Namen, Arbeitsspeicher und Netz.',
   oldVolume:
     'Dieser Server läuft jetzt auf einem anderen Host. Sein altes Volume bleibt als zurückgelassene Daten erhalten.',
-  onlyCopies: (n) =>
+  onlySnapshots: (n) =>
     `Der Cluster nimmt ${many(n, 'Snapshot', 'Snapshots')} dieses Servers in seine Listen auf. Danach ist eine Wiederherstellung möglich.`,
   ownNetwork: (names) => `Wie zuvor: ${names}`,
   noNetwork: 'Keines, um seine Dateien anzusehen',

@@ -181,9 +181,9 @@ export const compute: Words['compute'] = {
   restore: 'Wiederherstellen',
   export: 'Exportieren',
   downloadFile: 'Datei herunterladen',
-  removeCopy: (name) => `Diesen Stand von ${name} entfernen`,
-  removeCopyMore: (time) => `Der Stand von ${time} lässt sich danach nicht mehr wiederherstellen.`,
-  copyRemoved: 'Der Stand ist entfernt.',
+  removePoint: (name) => `Diesen Stand von ${name} entfernen`,
+  removePointMore: (time) => `Der Stand von ${time} lässt sich danach nicht mehr wiederherstellen.`,
+  pointRemoved: 'Der Stand ist entfernt.',
 
   filterMarks: { filtered: 'Pakete gefiltert', observed: 'Filter beobachtet nur' },
   exposures: {

@@ -26,7 +26,7 @@ export const customers: Words['customers'] = {
     alerts: (n) => many(n, 'Alarm', 'Alarme'),
     atLeast: (n) => `mindestens ${n}`,
     safe: 'Abgesichert',
-    noCopy: (n) => `${count.format(n)} ohne Replikat`,
+    noReplica: (n) => `${count.format(n)} ohne Replikat`,
     noFailover: (n) => `${count.format(n)} ohne Failover`,
     noBackup: (n) => `${count.format(n)} ohne Sicherung`,
     lateBackup: 'Sicherung überfällig',

@@ -38,7 +38,7 @@ export const hosts: Words['hosts'] = {
   phones: (n) => many(n, 'Telefon', 'Telefone'),
   down: (n) => `${count.format(n)} ausgefallen`,
   ifItDies: 'Wenn er ausfällt',
-  noCopy: (n) => `${count.format(n)} ohne Replikat`,
+  noReplica: (n) => `${count.format(n)} ohne Replikat`,
   wait: (n) => `${many(n, 'wartet', 'warten')} auf Sie`,
   failOver: (n) => `${count.format(n)} mit Failover`,
   off: (n) => `${many(n, 'bleibt', 'bleiben')} aus`,

@@ -105,7 +105,7 @@ export const jobs: Words['jobs'] = {
   notMeasured: 'Die Leitung ist nicht gemessen. Sie können den Auftrag trotzdem anlegen.',
   carries: (from, to, rate) => `Die Leitung von ${from} zu ${to} schafft ${rate}.`,
   underLow: 'Das ist unter 25 Mbps: Läufe werden vor einer niedrigen Rate warnen.',
-  firstCopy: (data, time) =>
+  firstReplication: (data, time) =>
     `Die erste Übertragung hat ${data} und dauert etwa ${time}. Spätere übertragen nur Änderungen.`,
   longerThanCycle: 'Das ist länger als das Intervall; bis sie fertig ist, fallen Läufe aus.',
 

@@ -42,7 +42,7 @@ export const overview: Words['overview'] = {
   seeServers: 'Zu den Servern',
   seeSystems: 'Zu den externen Anlagen',
 
-  noCopy: (n) => `${have(n)} kein Replikat`,
+  noReplica: (n) => `${have(n)} kein Replikat`,
   needPerson: (n) => `${would(n)} auf Sie warten`,
   failOver: (n) => `${many(n, 'Server käme', 'Server kämen')} von selbst zurück`,
   noMajority: 'Fällt noch ein Host aus, hat der Rest keine Mehrheit',

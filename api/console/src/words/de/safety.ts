@@ -161,7 +161,7 @@ export const safety: Words['safety'] = {
     mail: 'Mailserver einrichten',
     recipients: 'Empfänger wählen',
   },
-  copyNow: 'Jetzt replizieren',
+  replicateNow: 'Jetzt replizieren',
   backUpNow: 'Jetzt sichern',
   resume: (job) => `Auftrag ${job} fortsetzen`,
   begun: {
@@ -213,7 +213,7 @@ export const safety: Words['safety'] = {
   noDataset: 'Es gibt noch kein Dataset.',
   summary: {
     copies: (every) => `Replikation sofort und dann ${every}`,
-    noCopies: 'keine Replikation',
+    noReplicas: 'keine Replikation',
     automatic: 'automatischer Failover',
     manual: 'Failover von Hand',
     backup: (dataset) => `tägliche Sicherung in ${dataset}`,

@@ -95,7 +95,7 @@ export const servers: Words['servers'] = {
   ofTab: 'Teile dieses Reiters',
   storage: 'Speicher',
   autoFailover: 'Automatisches Failover',
-  failoverNeedsCopy: 'Dafür braucht er zuerst ein Replikat auf einem anderen Host.',
+  failoverNeedsReplica: 'Dafür braucht er zuerst ein Replikat auf einem anderen Host.',
   parts: {
     overview: 'Zustand',
     phones: 'Telefone',
@@ -204,7 +204,7 @@ export const servers: Words['servers'] = {
   pointsAt: (site) => `Der Standort ${site} hat seine Wiederherstellungspunkte.`,
   toReplication: 'Zu den Replikationsaufträgen',
   replicatedBy: 'Replikationsaufträge',
-  copiedTo: 'Repliziert auf',
+  replicatedTo: 'Repliziert auf',
   backedUpBy: 'Sicherungsaufträge',
   noJobs: 'keine',
   lastPassedRestoreTest: 'Letzter bestandener Restore-Test',

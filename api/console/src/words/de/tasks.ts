@@ -26,7 +26,7 @@ export const tasks: Words['tasks'] = {
   left: (time) => `noch etwa ${time}`,
   again: 'neuer Versuch',
   waits: {
-    olderCopy: (host) => `Host ${host} entfernt zuerst ältere Daten des Servers.`,
+    olderReplica: (host) => `Host ${host} entfernt zuerst ältere Daten des Servers.`,
     hostSilent: (host) => `Host ${host} antwortet nicht.`,
     enginesSilent: (host) => `Der Engine-Dienst von Host ${host} antwortet nicht.`,
     stopped: (host) => `Palisade wurde auf Host ${host} beendet; seine Server laufen also vielleicht noch.`,

@@ -17,7 +17,7 @@ export const adoption = {
   empty: 'This pool holds no server.',
   networks: 'Networks',
   copies: 'Snapshots',
-  newCopies: (n: number) => (n === 0 ? 'none to adopt' : `${many(n, 'snapshot', 'snapshots')} to adopt`),
+  newSnapshots: (n: number) => (n === 0 ? 'none to adopt' : `${many(n, 'snapshot', 'snapshots')} to adopt`),
   states: { known: 'In this cluster', new: 'Not adopted', copies: 'Only snapshots' },
   undescribed: 'settings unknown',
   missing: 'not in this cluster',
@@ -25,7 +25,7 @@ export const adoption = {
 
   asks: 'An earlier version of Palisade wrote this data without its settings. Check the name, the memory and the network.',
   oldVolume: 'This server runs on another host now. Its old volume is kept as data left behind.',
-  onlyCopies: (n: number) =>
+  onlySnapshots: (n: number) =>
     `The cluster lists ${many(n, 'snapshot', 'snapshots')} of this server, which you can then restore.`,
   ownNetwork: (names: string) => `As before: ${names}`,
   noNetwork: 'None, to look at its files',

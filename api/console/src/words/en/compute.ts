@@ -178,9 +178,9 @@ export const compute = {
   restore: 'Restore',
   export: 'Export',
   downloadFile: 'Download a file',
-  removeCopy: (name: string) => `Remove this saved state of ${name}`,
-  removeCopyMore: (time: string) => `The state of ${time} cannot be restored afterwards.`,
-  copyRemoved: 'The saved state is removed.',
+  removePoint: (name: string) => `Remove this saved state of ${name}`,
+  removePointMore: (time: string) => `The state of ${time} cannot be restored afterwards.`,
+  pointRemoved: 'The saved state is removed.',
 
   filterMarks: { filtered: 'packets filtered', observed: 'filter only observes' },
   exposures: {

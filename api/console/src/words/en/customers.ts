@@ -25,7 +25,7 @@ export const customers = {
     alerts: (n: number) => many(n, 'alert', 'alerts'),
     atLeast: (n: string) => `at least ${n}`,
     safe: 'Safe',
-    noCopy: (n: number) => `${count.format(n)} without a replica`,
+    noReplica: (n: number) => `${count.format(n)} without a replica`,
     noFailover: (n: number) => `${count.format(n)} without failover`,
     noBackup: (n: number) => `${count.format(n)} without a backup`,
     lateBackup: 'A backup is late',

@@ -37,7 +37,7 @@ export const hosts = {
   phones: (n: number) => many(n, 'phone', 'phones'),
   down: (n: number) => `${count.format(n)} down`,
   ifItDies: 'If it dies',
-  noCopy: (n: number) => `${many(n, 'has', 'have')} no replica`,
+  noReplica: (n: number) => `${many(n, 'has', 'have')} no replica`,
   wait: (n: number) => `${many(n, 'waits', 'wait')} for you`,
   failOver: (n: number) => `${many(n, 'fails', 'fail')} over`,
   off: (n: number) => `${many(n, 'stays', 'stay')} off`,

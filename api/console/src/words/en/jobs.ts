@@ -98,7 +98,7 @@ export const jobs = {
   notMeasured: 'The link is not measured. You can add the job all the same.',
   carries: (from: string, to: string, rate: string) => `The link from ${from} to ${to} carries ${rate}.`,
   underLow: 'That is under 25 Mbps: runs will warn of a low transfer rate.',
-  firstCopy: (data: string, time: string) =>
+  firstReplication: (data: string, time: string) =>
     `The first transfer has ${data} and will take about ${time}. Later ones send only changes.`,
   longerThanCycle: 'That is longer than the interval, so runs are skipped until it is done.',
 

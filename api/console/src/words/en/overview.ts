@@ -40,7 +40,7 @@ export const overview = {
   seeServers: 'See the servers',
   seeSystems: 'See the external systems',
 
-  noCopy: (n: number) => `${have(n)} no replica`,
+  noReplica: (n: number) => `${have(n)} no replica`,
   needPerson: (n: number) => `${many(n, 'server', 'servers')} would wait for you`,
   failOver: (n: number) => `${many(n, 'server', 'servers')} would fail over`,
   noMajority: 'If one more host fails, the rest has no majority',

@@ -146,7 +146,7 @@ export const safety = {
     mail: 'Set a mail server',
     recipients: 'Choose recipients',
   },
-  copyNow: 'Replicate now',
+  replicateNow: 'Replicate now',
   backUpNow: 'Back up now',
   resume: (job: string) => `Resume the job ${job}`,
   begun: {
@@ -197,7 +197,7 @@ export const safety = {
   noDataset: 'There is no dataset yet.',
   summary: {
     copies: (every: string) => `replicated at once and then ${every}`,
-    noCopies: 'not replicated',
+    noReplicas: 'not replicated',
     automatic: 'automatic failover',
     manual: 'manual failover',
     backup: (dataset: string) => `backed up daily in ${dataset}`,

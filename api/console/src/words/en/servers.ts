@@ -92,7 +92,7 @@ export const servers = {
   ofTab: 'Parts of this tab',
   storage: 'Storage',
   autoFailover: 'Automatic failover',
-  failoverNeedsCopy: 'It needs a replica on another host first.',
+  failoverNeedsReplica: 'It needs a replica on another host first.',
   parts: {
     overview: 'Health',
     phones: 'Phones',
@@ -200,7 +200,7 @@ export const servers = {
   pointsAt: (site: string) => `The site ${site} keeps its recovery points.`,
   toReplication: 'See the replication jobs',
   replicatedBy: 'Replication jobs',
-  copiedTo: 'Replicated to',
+  replicatedTo: 'Replicated to',
   backedUpBy: 'Backup jobs',
   noJobs: 'none',
   lastPassedRestoreTest: 'Last passed restore test',

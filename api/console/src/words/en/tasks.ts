@@ -25,7 +25,7 @@ export const tasks = {
   left: (time: string) => `about ${time} left`,
   again: 'trying again',
   waits: {
-    olderCopy: (host: string) => `Host ${host} removes older data of the server first.`,
+    olderReplica: (host: string) => `Host ${host} removes older data of the server first.`,
     hostSilent: (host: string) => `Host ${host} does not answer.`,
     enginesSilent: (host: string) => `The engine service of host ${host} does not answer.`,
     stopped: (host: string) => `Palisade was stopped on host ${host}, so its servers may still run.`,

@@ -7,7 +7,7 @@
   import Loading from '../../components/Loading.svelte';
   import type { Readiness } from '../compute/dto';
   import { lacking, whyNoDefaults } from '../safety/actions';
-  import { copyCounts, hasServers } from '../safety/answer';
+  import { replicaCounts, hasServers } from '../safety/answer';
   import Gaps from '../safety/Gaps.svelte';
   import { laterDefaults } from '../safety/later';
   import Lease from '../safety/Lease.svelte';
@@ -23,7 +23,7 @@
   $effect(() => readiness.follow());
 
   const answer = $derived(readiness.value);
-  const counts = $derived(copyCounts({ hosts: answer?.hosts ?? [] }));
+  const counts = $derived(replicaCounts({ hosts: answer?.hosts ?? [] }));
   const isDone = $derived(counts.copied > 0 && counts.lacking === 0);
   /** The other gaps belong to other steps. */
   const kinds = $derived(new Set(answer?.hosts.flatMap(({ servers }) => servers.map(({ gap }) => gap))));
