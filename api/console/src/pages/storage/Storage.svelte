@@ -19,9 +19,9 @@
   /** An alert leads to the pools of one host. */
   const chosen = $derived(all.find(({ host }) => host.id === route.params.get('host')));
   const pool = $derived(chosen?.pools.find(({ name }) => name === route.params.get('pool'))?.name);
-  const holdings = laterWithTexts(() => import('../adoption/Holdings.svelte'), 'adoption');
+  const poolServers = laterWithTexts(() => import('../adoption/PoolServers.svelte'), 'adoption');
   $effect(() => {
-    if (pool !== undefined) void holdings.load();
+    if (pool !== undefined) void poolServers.load();
   });
 </script>
 
@@ -30,7 +30,7 @@
 {#if chosen !== undefined}
   <Loading of={storage} />
   <HostPools row={chosen} />
-  {#if pool !== undefined && !showsPast() && holdings.Component !== null}<holdings.Component
+  {#if pool !== undefined && !showsPast() && poolServers.Component !== null}<poolServers.Component
       host={chosen.host}
       {pool}
     />{/if}

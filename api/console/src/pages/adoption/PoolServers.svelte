@@ -7,11 +7,11 @@
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import type { Holding, HostStorage } from '../compute/dto';
+  import type { PoolServer, HostStorage } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { size } from '../compute/units';
   import { Later } from '../dashboard/later.svelte';
-  import HoldingForm from './HoldingForm.svelte';
+  import AdoptServerForm from './AdoptServerForm.svelte';
 
   const { host, pool }: { host: HostStorage['host']; pool: string } = $props();
 
@@ -20,23 +20,23 @@
   const say = words.adoption;
   const shared = words.compute;
   const path = $derived(`/storage/pools/${encodeURIComponent(pool)}/holdings`);
-  const holdings = new Polled<Page<Holding>>(() => path + api.query({ host: host.id }), { idleMs: IDLE_MS });
-  $effect(() => holdings.follow());
+  const poolServers = new Polled<Page<PoolServer>>(() => path + api.query({ host: host.id }), { idleMs: IDLE_MS });
+  $effect(() => poolServers.follow());
 
   const title = $derived(say.contentsOf(pool, host.name));
   const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
-  let adopting = $state.raw<Holding | null>(null);
-  let network = $state.raw<Holding['networks'][number] | null>(null);
+  let adopting = $state.raw<PoolServer | null>(null);
+  let network = $state.raw<PoolServer['networks'][number] | null>(null);
   $effect(() => {
     if (network !== null) void networkForm.load();
   });
 </script>
 
 <Section {title}>
-  <Loading of={holdings} />
-  {#if holdings.value?.total === 0}
+  <Loading of={poolServers} />
+  {#if poolServers.value?.total === 0}
     <Nothing text={say.empty} />
-  {:else if holdings.value !== null}
+  {:else if poolServers.value !== null}
     <table class="rows" aria-label={title}>
       <thead>
         <tr>
@@ -46,22 +46,22 @@
         </tr>
       </thead>
       <tbody>
-        {#each holdings.value.items as held (held.id)}
-          {@const isNew = held.has_volume && !held.known}
+        {#each poolServers.value.items as server (server.id)}
+          {@const isNew = server.has_volume && !server.known}
           <tr>
             <th scope="row" class="wide">
-              {#if held.known}<a href="/servers/{held.id}"><strong>{held.name}</strong></a>{:else}<strong>
-                  <bdi>{held.name}</bdi>
+              {#if server.known}<a href="/servers/{server.id}"><strong>{server.name}</strong></a>{:else}<strong>
+                  <bdi>{server.name}</bdi>
                 </strong>{/if}
               <div class="dim small">
-                {shared.engines[held.engine === 'qemu' ? 'qemu' : 'lxc']}, {held.described
-                  ? size(held.memory_bytes)
+                {shared.engines[server.engine === 'qemu' ? 'qemu' : 'lxc']}, {server.described
+                  ? size(server.memory_bytes)
                   : say.undescribed}
               </div>
             </th>
-            <td class="wide">{say.states[held.known ? 'known' : isNew ? 'new' : 'copies']}</td>
+            <td class="wide">{say.states[server.known ? 'known' : isNew ? 'new' : 'copies']}</td>
             <td class="wide">
-              {#each held.networks as own, place (place)}
+              {#each server.networks as own, place (place)}
                 <div>
                   {own.name} <span class="dim tabular">{own.range}</span>
                   {#if isNew && !own.exists}<span class="small warn">{say.missing}</span>
@@ -69,14 +69,14 @@
                 </div>
               {/each}
             </td>
-            <td class="wide" class:dim={held.new_copies === 0} data-label={say.copies}>
-              {say.newSnapshots(held.new_copies)}
+            <td class="wide" class:dim={server.new_copies === 0} data-label={say.copies}>
+              {say.newSnapshots(server.new_copies)}
             </td>
             <td class="act wide">
-              {#if isNew || held.has_old_volume || held.new_copies > 0}<Act
+              {#if isNew || server.has_old_volume || server.new_copies > 0}<Act
                   kind="small"
-                  label={shared.named(say.adopt, held.name)}
-                  onclick={() => (adopting = held)}
+                  label={shared.named(say.adopt, server.name)}
+                  onclick={() => (adopting = server)}
                 >
                   {say.adopt}
                 </Act>{/if}
@@ -88,8 +88,8 @@
   {/if}
 </Section>
 
-{#if adopting !== null}<HoldingForm
-    held={adopting}
+{#if adopting !== null}<AdoptServerForm
+    server={adopting}
     path="{path}/{adopting.id}"
     host={host.id}
     onclose={() => (adopting = null)}

@@ -10,13 +10,13 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { Holding, HoldingAdopted, Network } from '../compute/dto';
+  import type { PoolServer, ServerAdopted, Network } from '../compute/dto';
   import { bytes } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
   import { writeSize } from '../compute/units';
   import { done } from '../compute/writes';
 
-  const { held, path, host, onclose }: { held: Holding; path: string; host: string; onclose: () => void } =
+  const { server: held, path, host, onclose }: { server: PoolServer; path: string; host: string; onclose: () => void } =
     $props();
 
   const say = words.adoption;
@@ -51,7 +51,7 @@
   }
 
   async function send(): Promise<void> {
-    const adopted = await sending.run(() => api.write<HoldingAdopted>('POST', path, request()));
+    const adopted = await sending.run(() => api.write<ServerAdopted>('POST', path, request()));
     if (adopted === null) return;
     const { name, snapshots, backups, dataset } = adopted;
     done(
