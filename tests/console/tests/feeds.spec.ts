@@ -18,10 +18,10 @@ async function answerFeeds(page: Page, feeds: Feed[]): Promise<void> {
   const failure = { since: at, reason: 'the server answered 503' };
   await page.route(/\/api\/v1\/feeds(\/|$)/, async (route) => {
     const request = route.request();
-    const wish = request.method() === 'POST' ? (request.postDataJSON() as Feed | null) : null;
-    const name = wish?.name ?? request.url().split('/').at(-1);
+    const draft = request.method() === 'POST' ? (request.postDataJSON() as Feed | null) : null;
+    const name = draft?.name ?? request.url().split('/').at(-1);
     if (request.method() !== 'GET')
-      feeds = [...feeds.filter((feed) => feed.name !== name), ...(wish === null ? [] : [wish])];
+      feeds = [...feeds.filter((feed) => feed.name !== name), ...(draft === null ? [] : [draft])];
     const items = feeds.map((feed) => ({ ...feed, by: 'ana', file, failure }));
     const answer =
       request.method() === 'GET' ? { items, total: items.length, as_of: 1, now: at } : { log_index: 1 };

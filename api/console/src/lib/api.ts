@@ -245,7 +245,7 @@ export interface BlocksQuery {
 export const blocks = (params: BlocksQuery, signal?: AbortSignal) =>
   get<Page<Block>>('/blocks', { ...params }, signal);
 
-export const block = (wish: PostBlock, key: string) =>
-  send<Blocked>('POST', '/blocks', { body: wish, headers: { 'idempotency-key': key } });
+export const block = (draft: PostBlock, key: string) =>
+  send<Blocked>('POST', '/blocks', { body: draft, headers: { 'idempotency-key': key } });
 
 export const unblock = (address: string) => send<Written>('DELETE', `/blocks/${encodeURIComponent(address)}`);

@@ -88,9 +88,9 @@ class Releases {
   /** Blocks the address again for the remaining time, as a new block. */
   async #blockAgain(block: Block, ms: number): Promise<void> {
     const note = block.note ?? '';
-    const wish = { address: block.address, seconds: secondsOf(ms), note };
+    const draft = { address: block.address, seconds: secondsOf(ms), note };
     const done = await attempt(block.address, (confirm) =>
-      api.block({ ...wish, ...(confirm ? { confirm } : {}) }, api.newIdempotencyKey()),
+      api.block({ ...draft, ...(confirm ? { confirm } : {}) }, api.newIdempotencyKey()),
     );
     if (done === null) return;
     this.forget(block.address);

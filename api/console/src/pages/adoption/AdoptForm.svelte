@@ -20,13 +20,13 @@
   const sending = new Sending();
   const waiting = new AbortController();
   $effect(() => () => waiting.abort());
-  const wish = $state({ path: '', name: '' });
+  const draft = $state({ path: '', name: '' });
 
   async function adopt(): Promise<string> {
     const body = {
       host: host.id,
-      path: given(wish.path) ?? refuse('path', say.pathMissing),
-      name: given(wish.name),
+      path: given(draft.path) ?? refuse('path', say.pathMissing),
+      name: given(draft.name),
     };
     const { task, pool } = await api.write<PoolAdoption>('POST', '/storage/adoptions', body);
     await completion(task, waiting.signal);
@@ -62,7 +62,7 @@
     label={say.path}
     hint={say.pathHint}
     {sending}
-    bind:value={wish.path}
+    bind:value={draft.path}
   />
   <Field
     name="name"
@@ -71,6 +71,6 @@
     label={words.compute.name}
     hint={say.nameHint}
     {sending}
-    bind:value={wish.name}
+    bind:value={draft.name}
   />
 </DialogForm>

@@ -27,7 +27,7 @@
 
   const isServer = $derived(held.has_volume && !held.known);
   /** A network of null: none. An empty one: those that the server had. */
-  const wish = $state(
+  const draft = $state(
     untrack(() => ({
       name: held.name,
       memory: writeSize(held.memory_bytes),
@@ -38,14 +38,14 @@
 
   function request() {
     const settings = !held.described && {
-      name: wish.name.trim(),
-      memory_bytes: bytes('memory', wish.memory),
+      name: draft.name.trim(),
+      memory_bytes: bytes('memory', draft.memory),
     };
     const server = isServer && {
-      name: wish.name.trim(),
-      network: wish.network || undefined,
-      isolated: wish.network === null,
-      start: wish.start,
+      name: draft.name.trim(),
+      network: draft.network || undefined,
+      isolated: draft.network === null,
+      start: draft.start,
     };
     return { host, ...settings, ...server };
   }
@@ -85,17 +85,17 @@
       label={shared.name}
       hint={shared.nameHint}
       {sending}
-      bind:value={wish.name}
+      bind:value={draft.name}
     />{/if}
   {#if !held.described}<Field
       name="memory"
       label={shared.memory}
       hint={shared.sizeHint}
       {sending}
-      bind:value={wish.memory}
+      bind:value={draft.memory}
     />{/if}
   {#if isServer}
-    <Select label={shared.network} bind:value={wish.network}>
+    <Select label={shared.network} bind:value={draft.network}>
       {#if held.networks.length > 0}<option value="">
           {say.ownNetwork(held.networks.map(({ name }) => name).join(', '))}
         </option>{/if}
@@ -104,6 +104,6 @@
         </option>{/each}
       <option value={null}>{say.noNetwork}</option>
     </Select>
-    <Check label={say.start} bind:checked={wish.start} />
+    <Check label={say.start} bind:checked={draft.start} />
   {/if}
 </DialogForm>

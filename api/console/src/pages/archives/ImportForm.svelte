@@ -34,7 +34,7 @@
   const customers = sessions.me?.partitions ?? [];
   const places = $derived(placesOf(storage.value?.items ?? []));
   /** A network of null: none. */
-  const wish = $state({
+  const draft = $state({
     name: '',
     network: '' as string | null,
     address: '',
@@ -51,38 +51,38 @@
   let moved = $state.raw<MovedIn | null>(null);
 
   async function update(): Promise<void> {
-    const path = `/vps/${encodeURIComponent(given(wish.name) ?? refuse('name', say.updateHint))}`;
+    const path = `/vps/${encodeURIComponent(given(draft.name) ?? refuse('name', say.updateHint))}`;
     const chosen = file ?? refuse('file', say.noFile);
     const answer = await api.upload<MovedIn>('PUT', `${path}/import`, {}, chosen, request.signal);
-    if (wish.start) await api.write('POST', `${path}/start`);
+    if (draft.start) await api.write('POST', `${path}/start`);
     moved = answer;
   }
 
   async function upload(): Promise<void> {
     const networkFields =
-      wish.network === null ? { isolated: 'true' } : { network: wish.network, address: given(wish.address) };
+      draft.network === null ? { isolated: 'true' } : { network: draft.network, address: given(draft.address) };
     const params = {
-      name: given(wish.name),
+      name: given(draft.name),
       ...networkFields,
-      ...places.get(wish.place),
-      partition: wish.partition,
-      start: String(wish.start),
-      ...(wish.withTrunks && { with_trunks: 'true' }),
-      ...(wish.keepSettings && { keep_settings: 'true' }),
+      ...places.get(draft.place),
+      partition: draft.partition,
+      start: String(draft.start),
+      ...(draft.withTrunks && { with_trunks: 'true' }),
+      ...(draft.keepSettings && { keep_settings: 'true' }),
     };
     const chosen = file ?? refuse('file', say.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
-    began(given(wish.name) ?? chosen.name, 'import', started);
+    began(given(draft.name) ?? chosen.name, 'import', started);
     moved = started.moved_in ?? null;
-    if (moved?.test_boot) began(wish.name.trim(), 'drill', { task: moved.test_boot });
+    if (moved?.test_boot) began(draft.name.trim(), 'drill', { task: moved.test_boot });
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(wish.isUpdate ? update : upload)) !== null && moved === null) onclose();
+    if ((await sending.run(draft.isUpdate ? update : upload)) !== null && moved === null) onclose();
   }
 </script>
 
-{#if moved !== null}<Changes name={wish.name.trim()} {moved} {onclose} />{:else}
+{#if moved !== null}<Changes name={draft.name.trim()} {moved} {onclose} />{:else}
   <DialogForm
     title={say.importServer}
     submit={sending.busy ? say.uploading : say.import}
@@ -107,41 +107,41 @@
       name="name"
       autocapitalize="off"
       label={shared.name}
-      hint={wish.isUpdate ? say.updateHint : say.nameHint}
+      hint={draft.isUpdate ? say.updateHint : say.nameHint}
       {sending}
-      bind:value={wish.name}
+      bind:value={draft.name}
     />
-    {#if may('vps.enter')}<Check label={say.update} bind:checked={wish.isUpdate} />{/if}
-    {#if !wish.isUpdate}
+    {#if may('vps.enter')}<Check label={say.update} bind:checked={draft.isUpdate} />{/if}
+    {#if !draft.isUpdate}
       {#if customers.length > 1}
-        <Select label={shared.customer} bind:value={wish.partition}>
+        <Select label={shared.customer} bind:value={draft.partition}>
           {#each customers as name (name)}<option>{name}</option>{/each}
         </Select>
       {/if}
-      <Select label={shared.network} bind:value={wish.network}>
+      <Select label={shared.network} bind:value={draft.network}>
         <option value="">{say.ownNetwork}</option>
         {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
             {name} - {range}
           </option>{/each}
         <option value={null}>{say.noNetwork}</option>
       </Select>
-      {#if wish.network !== null && networks.value?.length}<Field
+      {#if draft.network !== null && networks.value?.length}<Field
           name="address"
           label={shared.address}
           hint={say.addressHint}
           {sending}
-          bind:value={wish.address}
+          bind:value={draft.address}
         />{/if}
       {#if places.size > 1}
-        <Select label={say.place} bind:value={wish.place}>
+        <Select label={say.place} bind:value={draft.place}>
           <option value="">{say.anyPlace}</option>
           {#each places.keys() as place (place)}<option>{place}</option>{/each}
         </Select>
       {/if}
-      {#if wish.network !== null}<Check label={shared.withTrunks} bind:checked={wish.withTrunks} />{/if}
-      {#if isProvider()}<Check label={shared.keepSettings} bind:checked={wish.keepSettings} />{/if}
+      {#if draft.network !== null}<Check label={shared.withTrunks} bind:checked={draft.withTrunks} />{/if}
+      {#if isProvider()}<Check label={shared.keepSettings} bind:checked={draft.keepSettings} />{/if}
     {/if}
-    <Check label={say.start} bind:checked={wish.start} />
+    <Check label={say.start} bind:checked={draft.start} />
     <p role="status" class:unseen={!sending.busy}>
       {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}
     </p>

@@ -35,9 +35,9 @@
   $effect(() => storage.follow());
 
   const places = $derived(placesOf(storage.value?.items ?? []));
-  const wish = $state(untrack(() => wishOf(dataset)));
+  const draft = $state(untrack(() => draftOf(dataset)));
   let keys = $state<Keys>({});
-  const name = $derived(wish.name.trim());
+  const name = $derived(draft.name.trim());
   /** The password that the cluster has made. Another attempt sends it, since the failed one may have made the repository. */
   let made = $state<string | null>(null);
   /** The task that opens the repository. */
@@ -50,7 +50,7 @@
     if (opening !== null) began(name, 'tidy_repository', { task: opening });
   });
 
-  function wishOf(old: Dataset | null) {
+  function draftOf(old: Dataset | null) {
     const [last = '', daily = '', weekly = '', monthly = ''] = PERIODS.map((period) =>
       String(old?.[`keep_${period}`] ?? USUAL[period]),
     );
@@ -77,41 +77,41 @@
   }
 
   function repository(kind: Kind) {
-    const restic = dataset === null ? locationOf(kind, wish.location) : undefined;
+    const restic = dataset === null ? locationOf(kind, draft.location) : undefined;
     return {
       restic,
-      variables: wish.hasNewKeys ? variablesOf(kind, keys) : undefined,
-      password: wish.password || (made ?? undefined),
-      with_state: wish.withState,
-      never_delete: wish.neverDelete === wishOf(dataset).neverDelete ? undefined : wish.neverDelete,
+      variables: draft.hasNewKeys ? variablesOf(kind, keys) : undefined,
+      password: draft.password || (made ?? undefined),
+      with_state: draft.withState,
+      never_delete: draft.neverDelete === draftOf(dataset).neverDelete ? undefined : draft.neverDelete,
     };
   }
 
   function request() {
-    const elsewhere = wish.kind !== 'pool' && repository(wish.kind);
+    const elsewhere = draft.kind !== 'pool' && repository(draft.kind);
     const place =
       dataset !== null && !elsewhere
         ? {}
-        : (places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing));
+        : (places.get(draft.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing));
     const counts = PERIODS.map((period) => [
       `keep_${period}`,
-      whole(period, wish[period].trim() || '0', 0, MOST),
+      whole(period, draft[period].trim() || '0', 0, MOST),
     ]);
     return {
       ...place,
-      keep_recent: wish.recent,
+      keep_recent: draft.recent,
       ...Object.fromEntries(counts),
-      check: wish.check,
+      check: draft.check,
       ...elsewhere,
     };
   }
 
   async function write(): Promise<void> {
-    if (wish.password !== '') made = null;
+    if (draft.password !== '') made = null;
     const written = await (dataset === null
       ? api.write<DatasetWritten>('POST', '/datasets', { name, ...request() })
       : api.write<DatasetWritten>('PATCH', `/datasets/${name}`, request()));
-    if (wish.kind === 'pool') return;
+    if (draft.kind === 'pool') return;
     made = written.password ?? made;
     opening = written.task;
     await completion(opening, waiting.signal).finally(() => (opening = null));
@@ -154,18 +154,18 @@
         placeholder="vault"
         label={shared.name}
         {sending}
-        bind:value={wish.name}
+        bind:value={draft.name}
       />
       {#if may('storage.edit') && reachesAll()}
-        <Select label={remote.keptIn} hint={remote.about} bind:value={wish.kind}>
+        <Select label={remote.keptIn} hint={remote.about} bind:value={draft.kind}>
           {#each Object.entries(remote.kinds) as [kind, text] (kind)}<option value={kind}>
               {text}
             </option>{/each}
         </Select>
       {/if}
     {/if}
-    {#if wish.kind !== 'pool'}
-      {@const { example, needed, optional } = KINDS[wish.kind]}
+    {#if draft.kind !== 'pool'}
+      {@const { example, needed, optional } = KINDS[draft.kind]}
       {#if dataset === null}<Field
           name="restic"
           autocapitalize="off"
@@ -173,13 +173,13 @@
           label={remote.location}
           hint={remote.locationHint}
           {sending}
-          bind:value={wish.location}
+          bind:value={draft.location}
         />
       {:else if needed.length + optional.length > 0}<Check
           label={remote.newKeys}
-          bind:checked={wish.hasNewKeys}
+          bind:checked={draft.hasNewKeys}
         />{/if}
-      {#if wish.hasNewKeys}<KeyFields kind={wish.kind} {sending} bind:keys />{/if}
+      {#if draft.hasNewKeys}<KeyFields kind={draft.kind} {sending} bind:keys />{/if}
       <Field
         name="password"
         type="password"
@@ -187,20 +187,20 @@
         label={remote.password}
         hint={dataset === null ? remote.passwordHint : remote.passwordKept}
         {sending}
-        bind:value={wish.password}
+        bind:value={draft.password}
       />
     {/if}
-    {#if dataset === null || wish.kind !== 'pool'}
+    {#if dataset === null || draft.kind !== 'pool'}
       <Select
         label={shared.pool}
-        hint={(wish.kind === 'pool' ? say : remote).poolHint}
-        bind:value={wish.place}
+        hint={(draft.kind === 'pool' ? say : remote).poolHint}
+        bind:value={draft.place}
       >
         <option value="">{words.jobs.choose}</option>
         {#each places.keys() as place (place)}<option>{place}</option>{/each}
       </Select>
     {/if}
-    <Check label={say.keepRecent} bind:checked={wish.recent} />
+    <Check label={say.keepRecent} bind:checked={draft.recent} />
     <p class="dim">{say.retentionMore}</p>
     <div>
       {#each PERIODS as period (period)}<Field
@@ -208,16 +208,16 @@
           inputmode="numeric"
           label={say.periods[period]}
           {sending}
-          bind:value={wish[period]}
+          bind:value={draft[period]}
         />{/each}
     </div>
-    {#if wish.kind !== 'pool'}<Check label={remote.neverDelete} bind:checked={wish.neverDelete} />{/if}
-    <Check label={say.check} bind:checked={wish.check} />
-    {#if wish.kind !== 'pool' && may('host.members')}<Check
+    {#if draft.kind !== 'pool'}<Check label={remote.neverDelete} bind:checked={draft.neverDelete} />{/if}
+    <Check label={say.check} bind:checked={draft.check} />
+    {#if draft.kind !== 'pool' && may('host.members')}<Check
         label={remote.withState}
-        bind:checked={wish.withState}
+        bind:checked={draft.withState}
       />{/if}
-    {#if wish.kind !== 'pool' && wish.withState}<p class="dim">{remote.stateLacks}</p>{/if}
+    {#if draft.kind !== 'pool' && draft.withState}<p class="dim">{remote.stateLacks}</p>{/if}
   </DialogForm>
 {/if}
 

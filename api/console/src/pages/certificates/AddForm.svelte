@@ -13,14 +13,14 @@
 
   const say = words.certificates;
   const sending = new Sending();
-  const wish = $state({ name: '', isForConsole: false, vps: '' });
+  const draft = $state({ name: '', isForConsole: false, vps: '' });
 
   async function send(): Promise<void> {
     await api.write('POST', '/certificates', {
-      name: wish.name,
-      vps: wish.isForConsole ? undefined : wish.vps.trim(),
+      name: draft.name,
+      vps: draft.isForConsole ? undefined : draft.vps.trim(),
     });
-    done(wish.name, say.ordered(wish.name));
+    done(draft.name, say.ordered(draft.name));
     onclose();
   }
 </script>
@@ -40,18 +40,18 @@
     label={say.name}
     hint={say.nameHint}
     {sending}
-    bind:value={wish.name}
+    bind:value={draft.name}
   />
   {#if may('settings.edit')}
-    <Select label={say.owner} bind:value={wish.isForConsole}>
+    <Select label={say.owner} bind:value={draft.isForConsole}>
       <option value={false}>{say.server}</option><option value={true}>{say.console}</option>
     </Select>
   {/if}
-  {#if !wish.isForConsole}<Field
+  {#if !draft.isForConsole}<Field
       name="vps"
       autocapitalize="off"
       label={say.serverName}
       {sending}
-      bind:value={wish.vps}
+      bind:value={draft.vps}
     />{/if}
 </DialogForm>

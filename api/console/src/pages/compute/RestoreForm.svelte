@@ -33,7 +33,7 @@
   let replaces = $state(false);
 
   async function send(): Promise<void> {
-    const wish = replaces
+    const draft = replaces
       ? { replace: true }
       : {
           name: name.trim(),
@@ -42,7 +42,7 @@
           ...(withTrunks && { with_trunks: true }),
           ...(keepSettings && { keep_settings: true }),
         };
-    const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, wish));
+    const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, draft));
     if (started === null) return;
     began(replaces ? point.vps.name : name.trim(), replaces ? 'rollback' : 'restore', started);
     onclose();

@@ -46,26 +46,26 @@
   $effect(() => images.follow());
   $effect(() => networks.follow());
 
-  const wish = $state({ name: '', contact: '', email: '', template: '', network: '', jobs: true });
+  const draft = $state({ name: '', contact: '', email: '', template: '', network: '', jobs: true });
   const sizes = $state({ memory: '', cpus: '', disk: '' });
   const typed = $state(Object.fromEntries(AMOUNTS.map((amount) => [amount, ''])) as TypedQuotas);
   let added = $state.raw<CustomerAdded | null>(null);
   let isUnfolded = $state(false);
 
   const offered = $derived((templates.value?.items ?? []).filter(({ engine }) => engine === 'lxc'));
-  const template = $derived(offered.find(({ name }) => name === wish.template));
+  const template = $derived(offered.find(({ name }) => name === draft.template));
   const ownImages = $derived((images.value ?? []).filter(({ iso }) => !iso));
-  const image = $derived(ownImages.find(({ name }) => `image ${name}` === wish.template));
+  const image = $derived(ownImages.find(({ name }) => `image ${name}` === draft.template));
   const lack = $derived(templates.value?.missing ?? template?.missing);
   const jobsHint = $derived.by(() => {
     const defaults = cluster.value?.defaults;
-    if (!wish.jobs) return say.withoutJobs;
+    if (!draft.jobs) return say.withoutJobs;
     if (defaults === undefined) return '';
     return say.asDefaults(summary(defaults));
   });
   const shareable = $derived((networks.value ?? []).filter(({ partition: customer }) => customer === 'system'));
   $effect(() => {
-    if (!shareable.some(({ name }) => name === wish.network)) wish.network = shareable[0]?.name ?? '';
+    if (!shareable.some(({ name }) => name === draft.network)) draft.network = shareable[0]?.name ?? '';
   });
   $effect(() => {
     if (AMOUNTS.some((amount) => sending.isWrong(amount))) isUnfolded = true;
@@ -74,8 +74,8 @@
   const server = () => ({
     template: template?.name,
     image: image?.name,
-    network: given(wish.network),
-    jobs: wish.jobs,
+    network: given(draft.network),
+    jobs: draft.jobs,
     ...(given(sizes.memory) && { memory_bytes: bytes('server.memory', sizes.memory) }),
     cpus: (readCpus(sizes.cpus, 'lxc') ?? refuse('server.cpus', say.notCpus(sizes.cpus))) || undefined,
     ...(given(sizes.disk) && { disk_bytes: bytes('server.disk_bytes', sizes.disk) }),
@@ -87,12 +87,12 @@
       readQuota(amount, typed[amount].trim(), refuse),
     ]);
     return {
-      name: wish.name.trim(),
+      name: draft.name.trim(),
       // A name that the host keeps as it is needs no second form.
-      ...(/[^a-z\d-]/.test(wish.name.trim()) && { display_name: wish.name.trim() }),
-      contact: given(wish.contact),
+      ...(/[^a-z\d-]/.test(draft.name.trim()) && { display_name: draft.name.trim() }),
+      contact: given(draft.contact),
       ...(quotas.length > 0 && { quota: Object.fromEntries(quotas) }),
-      ...(given(wish.email) && { admin: { email: wish.email.trim() } }),
+      ...(given(draft.email) && { admin: { email: draft.email.trim() } }),
       ...((template ?? image) && { server: server() }),
     };
   }
@@ -121,8 +121,8 @@
     onsubmit={send}
     {onclose}
   >
-    <Field name="name" label={shared.name} hint={say.nameHint} {sending} bind:value={wish.name} />
-    <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={wish.contact} />
+    <Field name="name" label={shared.name} hint={say.nameHint} {sending} bind:value={draft.name} />
+    <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={draft.contact} />
     {#if may('user.edit')}<Field
         name="admin.email"
         inputmode="email"
@@ -130,10 +130,10 @@
         label={say.firstUser}
         hint={say.firstUserHint}
         {sending}
-        bind:value={wish.email}
+        bind:value={draft.email}
       />{/if}
     {#if offered.length > 0}
-      <Select label={say.firstServer} hint={aboutTemplate(template)} bind:value={wish.template}>
+      <Select label={say.firstServer} hint={aboutTemplate(template)} bind:value={draft.template}>
         <option value="">{say.noServer}</option>
         {#each offered as { name, missing } (name)}<option value={name}>
             {missing === null ? name : words.readiness.notReady(name)}
@@ -170,14 +170,14 @@
         </div>
       </details>
       {#if shareable.length > 0}
-        <Select label={shared.network} hint={say.networkHint} bind:value={wish.network}>
+        <Select label={shared.network} hint={say.networkHint} bind:value={draft.network}>
           {#each shareable as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
         </Select>
       {:else if networks.value !== null}<Remark>
           {shared.noNetwork} <a href="/networks">{words.titles.networks}</a>
         </Remark>{/if}
       <div>
-        <Check label={say.withJobs} bind:checked={wish.jobs} />
+        <Check label={say.withJobs} bind:checked={draft.jobs} />
         <p class="dim small hint">{jobsHint}</p>
       </div>
       {#if lack}<Missing {lack} about={words.servers.notReady} />{/if}

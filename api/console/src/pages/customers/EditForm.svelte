@@ -17,10 +17,10 @@
   const sending = new Sending();
   const { name, display_name, contact, note } = untrack(() => customer);
   const before = { display_name: display_name ?? '', contact: contact ?? '', note: note ?? '' };
-  const wish = $state({ ...before });
+  const draft = $state({ ...before });
 
   async function send(): Promise<void> {
-    const change = differences(before, wish);
+    const change = differences(before, draft);
     if (Object.keys(change).length === 0) return onclose();
     if ((await sending.run(() => api.write('PATCH', `/partitions/${name}`, change))) === null) return;
     done(name, words.compute.saved(name));
@@ -41,11 +41,11 @@
     label={say.displayName}
     hint={say.displayNameHint(name)}
     {sending}
-    bind:value={wish.display_name}
+    bind:value={draft.display_name}
   />
-  <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={wish.contact} />
+  <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={draft.contact} />
   <div class="note">
-    <Lines name="note" label={say.note} hint={say.reasonHint} rows={5} {sending} bind:value={wish.note} />
+    <Lines name="note" label={say.note} hint={say.reasonHint} rows={5} {sending} bind:value={draft.note} />
   </div>
 </DialogForm>
 

@@ -16,34 +16,34 @@
 
   const say = words.customers;
   const sending = new Sending();
-  const had = untrack(() => quotas);
-  const typed = $state(typedQuotas(had));
-  const limits = $state(typedLimits(had.limits));
+  const original = untrack(() => quotas);
+  const typed = $state(typedQuotas(original));
+  const limits = $state(typedLimits(original.limits));
   const units: Partial<Record<Limit, string>> = words.limits.units;
 
   /** The API tells a default only while it applies. */
   const placeholder = (amount: Amount) =>
-    had.quota === null || isSet(had, amount)
+    original.quota === null || isSet(original, amount)
       ? say.default
-      : `${say.default}: ${shownAmount(amount, had.quota[amount])}`;
+      : `${say.default}: ${shownAmount(amount, original.quota[amount])}`;
 
   async function send(): Promise<void> {
     if (
       (await sending.run(() =>
-        api.write('PATCH', `/partitions/${had.name}`, {
-          ...changedQuotas(typed, had, refuse),
-          ...changedLimits(limits, had.limits, refuse),
+        api.write('PATCH', `/partitions/${original.name}`, {
+          ...changedQuotas(typed, original, refuse),
+          ...changedLimits(limits, original.limits, refuse),
         }),
       )) === null
     )
       return;
-    done(had.name, words.compute.saved(had.name));
+    done(original.name, words.compute.saved(original.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.quotasOf(had.name)}
+  title={say.quotasOf(original.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -58,7 +58,7 @@
         inputmode={isSize(amount) ? 'text' : 'decimal'}
         label={say.amounts[amount]}
         placeholder={placeholder(amount)}
-        hint={say.uses(shownAmount(amount, had.used[amount]))}
+        hint={say.uses(shownAmount(amount, original.used[amount]))}
         {sending}
         bind:value={typed[amount]}
       />

@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest';
 import { changedLimits, typedLimits } from './limits';
 
-const had = { processes: 2048, swap_bytes: 0, io_mbps: null, bandwidth_mbps: 100 };
+const original = { processes: 2048, swap_bytes: 0, io_mbps: null, bandwidth_mbps: 100 };
 const refuse = (field: string, text: string): never => {
   throw new Error(`${field}: ${text}`);
 };
 
 test('only changed limits are sent, and an emptied one is lifted', () => {
-  const typed = typedLimits(had);
-  expect(changedLimits(typed, had, refuse)).toEqual({});
-  expect(changedLimits({ ...typed, swap_bytes: '1G', bandwidth_mbps: ' ' }, had, refuse)).toEqual({
+  const typed = typedLimits(original);
+  expect(changedLimits(typed, original, refuse)).toEqual({});
+  expect(changedLimits({ ...typed, swap_bytes: '1G', bandwidth_mbps: ' ' }, original, refuse)).toEqual({
     swap_bytes: 2 ** 30,
     bandwidth_mbps: null,
   });
-  expect(() => changedLimits({ ...typed, io_mbps: 'fast' }, had, refuse)).toThrow(/^io_mbps: .*fast/);
+  expect(() => changedLimits({ ...typed, io_mbps: 'fast' }, original, refuse)).toThrow(/^io_mbps: .*fast/);
 });

@@ -24,7 +24,7 @@ export function typedLimits(limits: Limits): TypedLimits {
 /** The members of a request for the changed fields, with null for none. `refuse` gets the first wrong one. */
 export function changedLimits(
   typed: TypedLimits,
-  had: Limits,
+  original: Limits,
   refuse: (field: Limit, text: string) => never,
 ): Partial<Record<Limit, number | null>> {
   const read = (limit: Limit, text: string) => {
@@ -33,7 +33,7 @@ export function changedLimits(
       return readWhole(text, 1, MAX_NUMBER) ?? refuse(limit, words.compute.notWhole(text, 1, MAX_NUMBER));
     return text === '0' ? 0 : (readSize(text) ?? refuse(limit, words.compute.notSize(text)));
   };
-  const before = typedLimits(had);
+  const before = typedLimits(original);
   const changed = LIMITS.filter((limit) => typed[limit].trim() !== before[limit]);
   return Object.fromEntries(changed.map((limit) => [limit, read(limit, typed[limit].trim())]));
 }

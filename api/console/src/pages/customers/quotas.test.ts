@@ -11,7 +11,7 @@ const quota = {
   users: 0,
   roles: 50,
 };
-const had: Quotas = {
+const original: Quotas = {
   name: 'acme',
   id: 1,
   limits: { processes: null, swap_bytes: null, io_mbps: null, bandwidth_mbps: null },
@@ -33,10 +33,10 @@ function refuse(field: string, text: string): never {
 }
 
 const changes = (typed: Partial<TypedQuotas>) =>
-  changedQuotas({ ...typedQuotas(had), ...typed }, had, refuse);
+  changedQuotas({ ...typedQuotas(original), ...typed }, original, refuse);
 
 test('the field of a quota that has its default is empty', () => {
-  expect(typedQuotas(had)).toEqual({
+  expect(typedQuotas(original)).toEqual({
     servers: '',
     memory_bytes: '16G',
     cpus: '1500.5',

@@ -59,10 +59,10 @@ export function readQuota(amount: Amount, text: string, refuse: Refuse): number 
 /** The members of a request for the changed fields, with null for the default. `refuse` gets the first wrong one. */
 export function changedQuotas(
   typed: TypedQuotas,
-  had: Quotas,
+  original: Quotas,
   refuse: Refuse,
 ): Partial<Record<Amount, number | null>> {
-  const before = typedQuotas(had);
+  const before = typedQuotas(original);
   return Object.fromEntries(
     AMOUNTS.filter((amount) => typed[amount].trim() !== before[amount]).map((amount) => [
       amount,

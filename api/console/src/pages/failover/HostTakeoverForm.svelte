@@ -9,7 +9,7 @@
   import type { HostTasks, Server } from '../compute/dto';
   import { canBeTakenOver } from '../compute/readiness';
   import { refuse } from '../compute/fields';
-  import TakeoverFields, { newWish } from './TakeoverFields.svelte';
+  import TakeoverFields, { newDraft } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
   import Warnings from './Warnings.svelte';
   import WholeHostForm from './WholeHostForm.svelte';
@@ -26,13 +26,13 @@
   const servers = $derived((all.value ?? []).toSorted((a, b) => b.priority - a.priority));
   const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
   const able = $derived(on.filter(canBeTakenOver));
-  let wish = $state(newWish());
+  let draft = $state(newDraft());
 
   async function request(): Promise<HostTasks> {
-    if (wish.typed.trim() !== host.name) refuse('typed', words.ask.type(host.name));
+    if (draft.typed.trim() !== host.name) refuse('typed', words.ask.type(host.name));
     return api.write<HostTasks>('POST', `/hosts/${host.id}/takeover`, {
-      force: wish.isOff,
-      reason: wish.reason.trim(),
+      force: draft.isOff,
+      reason: draft.reason.trim(),
     });
   }
 </script>
@@ -49,7 +49,7 @@
   {#if able.length > 0}
     <Targets servers={on} off={servers.filter((server) => !on.includes(server))} />
     <Warnings servers={able} />
-    <TakeoverFields servers={able} word={host.name} {sending} bind:wish />
+    <TakeoverFields servers={able} word={host.name} {sending} bind:draft />
   {:else if all.value !== null}
     <p>{servers.length === 0 ? say.here(0) : say.noPoints}</p>
   {/if}

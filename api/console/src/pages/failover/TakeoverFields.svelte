@@ -1,6 +1,6 @@
 <!-- What each form for a takeover says and asks: the wait, the reason, the force and the confirmation. -->
 <script lang="ts" module>
-  export const newWish = () => ({ reason: '', isOff: false, typed: '' });
+  export const newDraft = () => ({ reason: '', isOff: false, typed: '' });
 </script>
 
 <script lang="ts">
@@ -18,8 +18,8 @@
     servers,
     word,
     sending,
-    wish = $bindable(),
-  }: { servers: readonly Server[]; word: string; sending: Sending; wish: ReturnType<typeof newWish> } = $props();
+    draft = $bindable(),
+  }: { servers: readonly Server[]; word: string; sending: Sending; draft: ReturnType<typeof newDraft> } = $props();
 
   const say = words.failover;
   const sources = $derived([...new Map(servers.map(({ host }) => [host.id, host])).values()]);
@@ -30,10 +30,10 @@
     servers={servers.filter((server) => server.host.id === host.id)}
   />{/each}
 <p class="dim">{say.macKept}</p>
-<Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={wish.reason} />
+<Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={draft.reason} />
 {#if may('vps.takeover.force') && sources.length === 1}<Check
     label={say.sourceIsOff(sources[0]?.name ?? '')}
-    bind:checked={wish.isOff}
+    bind:checked={draft.isOff}
   />{/if}
-{#if wish.isOff}<Remark tone="bad">{say.sourceIsOffMore}</Remark>{/if}
-<Field name="typed" autocapitalize="off" label={words.ask.type(word)} {sending} bind:value={wish.typed} />
+{#if draft.isOff}<Remark tone="bad">{say.sourceIsOffMore}</Remark>{/if}
+<Field name="typed" autocapitalize="off" label={words.ask.type(word)} {sending} bind:value={draft.typed} />

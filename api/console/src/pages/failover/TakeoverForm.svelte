@@ -10,7 +10,7 @@
   import { refuse } from '../compute/fields';
   import { began } from '../compute/writes';
   import { forEach } from '../servers/several';
-  import TakeoverFields, { newWish } from './TakeoverFields.svelte';
+  import TakeoverFields, { newDraft } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
   import Warnings from './Warnings.svelte';
 
@@ -25,7 +25,7 @@
   const sending = new Sending();
   /** After a refusal, only the refused servers are left. */
   let left = $state.raw(untrack(() => servers));
-  let wish = $state(newWish());
+  let draft = $state(newDraft());
 
   /** In a shared pool, the cluster chooses the host. */
   const pointOf = (server: Server | undefined) => point ?? (server?.shared_with ? null : server?.recovery);
@@ -41,13 +41,13 @@
     return api.write<Started>('POST', `/vps/${server.id}/takeover`, {
       to,
       point: point?.id,
-      source_is_off: wish.isOff,
-      reason: wish.reason.trim(),
+      source_is_off: draft.isOff,
+      reason: draft.reason.trim(),
     });
   }
 
   async function request(): Promise<void> {
-    if (wish.typed.trim() !== word) refuse('typed', words.ask.type(word));
+    if (draft.typed.trim() !== word) refuse('typed', words.ask.type(word));
     if (only !== undefined) return began(only.vps.name, 'takeover', await takeOver(only.vps));
     const refusals = await forEach('takeOver', left, takeOver);
     if (refusals.size === 0) return;
@@ -72,5 +72,5 @@
       servers={left}
     />{/if}
   <Warnings servers={left} />
-  <TakeoverFields servers={left} {word} {sending} bind:wish />
+  <TakeoverFields servers={left} {word} {sending} bind:draft />
 </DialogForm>

@@ -15,18 +15,18 @@
   const NEW: Subscription = { name: '', url: '', lasts_seconds: 86_400, mode: 'enforce' };
   const id = $props.id();
   const text = words.feeds.form;
-  const wish = $state(untrack(() => ({ ...(before ?? NEW) })));
+  const draft = $state(untrack(() => ({ ...(before ?? NEW) })));
   let busy = $state(false);
 
   /** The usual times, and the one that the feed has. */
-  const lengths = Object.entries({ [wish.lasts_seconds]: text.seconds(wish.lasts_seconds), ...text.lengths });
+  const lengths = Object.entries({ [draft.lasts_seconds]: text.seconds(draft.lasts_seconds), ...text.lengths });
   const wrong = $derived(
-    !NAME.test(wish.name.trim()) ? text.nameWrong : wish.url.trim() === '' ? text.urlWrong : null,
+    !NAME.test(draft.name.trim()) ? text.nameWrong : draft.url.trim() === '' ? text.urlWrong : null,
   );
 
   async function submit(): Promise<void> {
     busy = true;
-    const done = await feeds.subscribe({ ...wish, name: wish.name.trim(), url: wish.url.trim() }, before);
+    const done = await feeds.subscribe({ ...draft, name: draft.name.trim(), url: draft.url.trim() }, before);
     busy = false;
     if (done) onclose();
   }
@@ -51,7 +51,7 @@
         spellcheck="false"
         maxlength="32"
         aria-describedby="{id}-name-hint"
-        bind:value={wish.name}
+        bind:value={draft.name}
       />
       <p id="{id}-name-hint" class="dim small">{text.nameHint}</p>
     </div>
@@ -66,20 +66,20 @@
       maxlength="255"
       readonly={before !== null}
       aria-describedby="{id}-url-hint"
-      bind:value={wish.url}
+      bind:value={draft.url}
     />
     <p id="{id}-url-hint" class="dim small">{text.urlHint}</p>
   </div>
   <div>
     <label for="{id}-mode">{words.feeds.mode}</label>
-    <select id="{id}-mode" class="field" aria-describedby="{id}-mode-hint" bind:value={wish.mode}>
+    <select id="{id}-mode" class="field" aria-describedby="{id}-mode-hint" bind:value={draft.mode}>
       {#each MODES as mode (mode)}<option value={mode}>{words.feeds.modes[mode]}</option>{/each}
     </select>
-    <p id="{id}-mode-hint" class="dim small">{words.feeds.modeTitles[wish.mode]}.</p>
+    <p id="{id}-mode-hint" class="dim small">{words.feeds.modeTitles[draft.mode]}.</p>
   </div>
   <div>
     <label for="{id}-lasts">{text.lasts}</label>
-    <select id="{id}-lasts" class="field" aria-describedby="{id}-lasts-hint" bind:value={wish.lasts_seconds}>
+    <select id="{id}-lasts" class="field" aria-describedby="{id}-lasts-hint" bind:value={draft.lasts_seconds}>
       {#each lengths as [seconds, name] (seconds)}<option value={Number(seconds)}>{name}</option>{/each}
     </select>
     <p id="{id}-lasts-hint" class="dim small">{text.lastsHint}</p>

@@ -28,15 +28,15 @@ export class Subscriptions extends Resource<Page<Feed>> {
   }
 
   /** Returns whether it worked; the user has read why not. `before` is what it replaces. */
-  async subscribe(wish: Subscription, before: Subscription | null): Promise<boolean> {
-    const { name, url, lasts_seconds, mode } = wish;
+  async subscribe(draft: Subscription, before: Subscription | null): Promise<boolean> {
+    const { name, url, lasts_seconds, mode } = draft;
     const done = await attempt(name, () =>
       api.write<Written>('POST', '/feeds', { name, url, lasts_seconds, mode }),
     );
     // Also after a refusal: the list of modes shows what is in force.
     await this.load();
     if (done === null) return false;
-    const run = () => void (before === null ? this.unsubscribe(wish) : this.subscribe(before, wish));
+    const run = () => void (before === null ? this.unsubscribe(draft) : this.subscribe(before, draft));
     const text = before === null ? words.feeds.subscribed(name) : words.feeds.changed(name);
     toasts.say(name, text, { label: words.addressMenu.undo, run });
     return true;

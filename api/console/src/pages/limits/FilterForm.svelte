@@ -15,13 +15,13 @@
 
   const say = words.limits;
   const sending = new Sending();
-  const had = untrack(() => ({ mode: server.address_filter, allowed: server.allowed_addresses.join('\n') }));
-  const wish = $state({ ...had });
+  const original = untrack(() => ({ mode: server.address_filter, allowed: server.allowed_addresses.join('\n') }));
+  const draft = $state({ ...original });
 
   async function send(): Promise<void> {
     const changes = {
-      address_filter: wish.mode === had.mode ? undefined : wish.mode,
-      allowed_addresses: wish.allowed === had.allowed ? undefined : (linesOf(wish.allowed) ?? []),
+      address_filter: draft.mode === original.mode ? undefined : draft.mode,
+      allowed_addresses: draft.allowed === original.allowed ? undefined : (linesOf(draft.allowed) ?? []),
     };
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes))) === null) return;
     done(server.name, words.compute.saved(server.name));
@@ -37,6 +37,6 @@
   onsubmit={send}
   {onclose}
 >
-  <FilterFields {hasAddresses} {sending} bind:mode={wish.mode} bind:allowed={wish.allowed} />
-  {#if wish.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>{say.willDrop}</Remark>{/if}
+  <FilterFields {hasAddresses} {sending} bind:mode={draft.mode} bind:allowed={draft.allowed} />
+  {#if draft.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>{say.willDrop}</Remark>{/if}
 </DialogForm>

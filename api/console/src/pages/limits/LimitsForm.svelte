@@ -18,31 +18,31 @@
   const say = words.limits;
   const sending = new Sending();
   /** The server as the form found it, so that another user's change of another limit stays. */
-  const had = untrack(() => server);
-  let typed = $state(typedLimits(had));
+  const original = untrack(() => server);
+  let typed = $state(typedLimits(original));
 
   const changes = () =>
     changedLimits(
       typed,
-      { engine: had.engine, memoryBytes: had.memory_bytes, had, mayLoosen: isProvider() },
+      { engine: original.engine, memoryBytes: original.memory_bytes, original, mayLoosen: isProvider() },
       refuse,
     );
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PATCH', `/vps/${had.id}`, changes()))) === null) return;
-    done(had.name, words.compute.saved(had.name));
+    if ((await sending.run(() => api.write('PATCH', `/vps/${original.id}`, changes()))) === null) return;
+    done(original.name, words.compute.saved(original.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.limitsOf(had.name)}
+  title={say.limitsOf(original.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <LimitFields engine={had.engine} {sending} bind:typed />
+  <LimitFields engine={original.engine} {sending} bind:typed />
   {#if !isProvider()}<Remark>{say.onlyProvider}</Remark>{/if}
 </DialogForm>

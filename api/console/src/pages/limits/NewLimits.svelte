@@ -34,7 +34,7 @@
   export function request(): object {
     const limits = changedLimits(
       typed,
-      { engine, memoryBytes: bytes('memory', memory), had: null, mayLoosen: isProvider() },
+      { engine, memoryBytes: bytes('memory', memory), original: null, mayLoosen: isProvider() },
       refuse,
     );
     return {

@@ -11,7 +11,7 @@ import {
 } from './limits';
 
 const GIB = 2 ** 30;
-const had: Limits = {
+const original: Limits = {
   disk_bytes: 10 * GIB,
   processes: 2048,
   swap_bytes: 0,
@@ -24,12 +24,12 @@ function refuse(field: string, text: string): never {
 }
 
 function changes(typed: Partial<TypedLimits>, terms: Partial<Terms> = {}) {
-  const all: Terms = { engine: 'lxc', memoryBytes: GIB, had, mayLoosen: true, ...terms };
-  return changedLimits({ ...typedLimits(all.had), ...typed }, all, refuse);
+  const all: Terms = { engine: 'lxc', memoryBytes: GIB, original, mayLoosen: true, ...terms };
+  return changedLimits({ ...typedLimits(all.original), ...typed }, all, refuse);
 }
 
 test('only changed limits are sent', () => {
-  expect([changes({}), changes({}, { had: null }), changes({}, { had: defaultLimits(GIB + 1) })]).toEqual([
+  expect([changes({}), changes({}, { original: null }), changes({}, { original: defaultLimits(GIB + 1) })]).toEqual([
     {},
     {},
     {},
@@ -47,7 +47,7 @@ test('an empty field asks for the default, and a swap of 0 for none', () => {
     swap_bytes: null,
     io_mbps: 0,
   });
-  expect(changes({ swap_bytes: '0' }, { had: null })).toEqual({ swap_bytes: 0 });
+  expect(changes({ swap_bytes: '0' }, { original: null })).toEqual({ swap_bytes: 0 });
 });
 
 test('a wrong value is refused at its field', () => {
@@ -71,7 +71,7 @@ test('a customer lowers any limit, and raises only that of the disk', () => {
 });
 
 test('a new server of a customer stays within the defaults', () => {
-  const customer = { mayLoosen: false, had: null };
+  const customer = { mayLoosen: false, original: null };
   expect(changes({ processes: '4096', swap_bytes: '512M' }, customer)).toEqual({
     processes: 4096,
     swap_bytes: GIB / 2,
@@ -81,13 +81,13 @@ test('a new server of a customer stays within the defaults', () => {
 });
 
 test('a virtual machine has only the limits that work from outside', () => {
-  expect(changes({ disk_bytes: '1G', processes: 'x', io_mbps: '5' }, { engine: 'qemu', had: null })).toEqual({
+  expect(changes({ disk_bytes: '1G', processes: 'x', io_mbps: '5' }, { engine: 'qemu', original: null })).toEqual({
     disk_bytes: 2 ** 30,
     io_mbps: 5,
   });
   expect(
     limitsOf('qemu')
       .slice(1)
-      .map((limit) => shownLimit(limit, had[limit])),
+      .map((limit) => shownLimit(limit, original[limit])),
   ).toEqual(['50\u00a0MB/s', 'No limit']);
 });

@@ -56,7 +56,7 @@ export interface Terms {
   engine: Server['engine'];
   memoryBytes: number;
   /** Null for a new server. */
-  had: Limits | null;
+  original: Limits | null;
   /** Whether the user is the provider. A customer raises only the disk, which the quota bounds. */
   mayLoosen: boolean;
 }
@@ -64,14 +64,14 @@ export interface Terms {
 /** The members of a request for the fields that the user has changed. `refuse` gets the first wrong one. */
 export function changedLimits(
   typed: TypedLimits,
-  { engine, memoryBytes, had, mayLoosen }: Terms,
+  { engine, memoryBytes, original, mayLoosen }: Terms,
   refuse: (field: Limit, text: string) => never,
 ): Partial<Limits> {
-  const before = typedLimits(had);
+  const before = typedLimits(original);
   const defaults = defaultLimits(memoryBytes);
   const member = (limit: Limit) => {
     const value = read(limit, typed[limit].trim(), refuse);
-    const most = (had ?? defaults)[limit];
+    const most = (original ?? defaults)[limit];
     if (
       !mayLoosen &&
       limit !== 'disk_bytes' &&

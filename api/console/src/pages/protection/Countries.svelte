@@ -43,7 +43,7 @@
     {#if !has_database && policy !== 'off'}<Remark>{say.noDatabase}</Remark>{/if}
     {#if editing && form.Component !== null}<form.Component
         {customer}
-        had={chosen.value}
+        original={chosen.value}
         onclose={() => (editing = false)}
       />{/if}
   {/if}

@@ -13,21 +13,21 @@
   import { done } from '../compute/writes';
   import { COUNTRIES, findCountries } from '../firewall/countries';
 
-  const { customer, had, onclose }: { customer: string; had: CustomerCountries; onclose: () => void } =
+  const { customer, original, onclose }: { customer: string; original: CustomerCountries; onclose: () => void } =
     $props();
 
   const FOUND = 6;
   const say = words.ownProtection;
   const sending = new Sending();
   const texts = Object.fromEntries(COUNTRIES.map(({ code, name }) => [code, name]));
-  const wish = $state(untrack(() => ({ policy: had.policy, countries: [...had.countries] })));
+  const draft = $state(untrack(() => ({ policy: original.policy, countries: [...original.countries] })));
   let search = $state('');
 
   const found = $derived(search.trim() === '' ? [] : findCountries(search).slice(0, FOUND));
-  const names = $derived([...new Set([...found.map(({ code }) => code), ...wish.countries])]);
+  const names = $derived([...new Set([...found.map(({ code }) => code), ...draft.countries])]);
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PUT', `/partitions/${customer}/countries`, wish))) === null)
+    if ((await sending.run(() => api.write('PUT', `/partitions/${customer}/countries`, draft))) === null)
       return;
     done(customer, say.countriesSaved);
     onclose();
@@ -42,12 +42,12 @@
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.policy} hint={say.countriesMore} bind:value={wish.policy}>
+  <Select label={say.policy} hint={say.countriesMore} bind:value={draft.policy}>
     {#each Object.entries(say.policies) as [value, text] (value)}<option {value}>{text}</option>{/each}
   </Select>
-  {#if wish.policy !== 'off'}
+  {#if draft.policy !== 'off'}
     <Field name="countries" type="search" label={say.findCountry} {sending} bind:value={search} />
-    {#if names.length > 0}<Checks legend={say.countries} {names} {texts} bind:chosen={wish.countries} />{/if}
-    {#if !had.has_database}<Remark>{say.noDatabase}</Remark>{/if}
+    {#if names.length > 0}<Checks legend={say.countries} {names} {texts} bind:chosen={draft.countries} />{/if}
+    {#if !original.has_database}<Remark>{say.noDatabase}</Remark>{/if}
   {/if}
 </DialogForm>

@@ -37,19 +37,19 @@
   $effect(() => entries.follow());
 
   const sending = new Sending();
-  let wish = $state<{ networks: string; note: string; days: number } | null>(null);
+  let draft = $state<{ networks: string; note: string; days: number } | null>(null);
 
   function close(): void {
-    wish = null;
+    draft = null;
     sending.problem = null;
   }
 
   async function add(): Promise<void> {
-    if (wish === null) return;
+    if (draft === null) return;
     const body = {
-      networks: linesOf(wish.networks) ?? [],
-      note: wish.note.trim(),
-      seconds: wish.days * 86_400 || undefined,
+      networks: linesOf(draft.networks) ?? [],
+      note: draft.note.trim(),
+      seconds: draft.days * 86_400 || undefined,
     };
     if ((await sending.run(() => api.write('POST', path, body))) === null) return;
     done(path, shared.saved(words.titles[list]));
@@ -62,7 +62,7 @@
 
 <Section title={words.titles[list]}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (wish = { networks: '', note: '', days: 0 })}>
+    {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (draft = { networks: '', note: '', days: 0 })}>
         {own.add}
       </Act>{/if}
   {/snippet}
@@ -101,7 +101,7 @@
   {/if}
 </Section>
 
-{#if wish !== null}
+{#if draft !== null}
   <DialogForm
     title={own.add}
     submit={shared.add}
@@ -116,10 +116,10 @@
       label={say.networks}
       hint={say.networksHint}
       {sending}
-      bind:value={wish.networks}
+      bind:value={draft.networks}
     />
-    <Field name="note" label={say.note} {sending} bind:value={wish.note} />
-    <Select label={say.howLong} bind:value={wish.days}>
+    <Field name="note" label={say.note} {sending} bind:value={draft.note} />
+    <Select label={say.howLong} bind:value={draft.days}>
       <option value={0}>{say.untilRemoved}</option>
       {#each DAYS as days (days)}<option value={days}>{say.days(days)}</option>{/each}
     </Select>

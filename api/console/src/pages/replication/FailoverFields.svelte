@@ -5,9 +5,9 @@
   import Field from '../../components/Field.svelte';
   import Options from '../../components/Options.svelte';
   import { writeSpan } from '../compute/spans';
-  import { failoverOf, usualMaxAge, type Wish } from './wish';
+  import { failoverOf, usualMaxAge, type Draft } from './draft';
 
-  let { sending, wish = $bindable() }: { sending: Sending; wish: Wish } = $props();
+  let { sending, draft = $bindable() }: { sending: Sending; draft: Draft } = $props();
 
   const say = words.jobs;
   const options = (['automatic', 'manual'] as const).map((value) => ({
@@ -15,23 +15,23 @@
     name: say.failovers[value],
     about: say.failoversMore[value],
   }));
-  const shown = $derived(failoverOf(wish) === 'automatic' ? 'automatic' : 'manual');
+  const shown = $derived(failoverOf(draft) === 'automatic' ? 'automatic' : 'manual');
 </script>
 
 <fieldset>
   <legend>{say.failover}</legend>
-  <Options {options} value={shown} onchange={(value) => (wish.failover = value)} />
-  <p>{say.canLose(wish.every)} <span class="dim">{say.canLoseMore}</span></p>
+  <Options {options} value={shown} onchange={(value) => (draft.failover = value)} />
+  <p>{say.canLose(draft.every)} <span class="dim">{say.canLoseMore}</span></p>
 </fieldset>
-{#if failoverOf(wish) === 'automatic'}
+{#if failoverOf(draft) === 'automatic'}
   <Field
     name="max_age_seconds"
     autocapitalize="off"
-    placeholder={writeSpan(usualMaxAge(wish))}
+    placeholder={writeSpan(usualMaxAge(draft))}
     label={say.maxAge}
     hint={say.maxAgeHint}
     {sending}
-    bind:value={wish.maxAge}
+    bind:value={draft.maxAge}
   />
 {/if}
 

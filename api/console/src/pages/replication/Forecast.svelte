@@ -5,15 +5,15 @@
   import type { Measured } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { readWhole, size, speed } from '../compute/units';
-  import type { Wish } from './wish';
+  import type { Draft } from './draft';
 
-  const { measured, wish }: { measured: Measured; wish: Wish } = $props();
+  const { measured, draft }: { measured: Measured; draft: Draft } = $props();
 
   const LOW_MBPS = 25;
   const say = words.jobs;
   const mbps = $derived(measured.rate.link_mbps);
   const bytes = $derived(measured.first_copy_bytes);
-  const limit = $derived(readWhole(wish.limit, 1, Infinity) ?? Infinity);
+  const limit = $derived(readWhole(draft.limit, 1, Infinity) ?? Infinity);
   const seconds = $derived(Math.max(measured.first_copy_seconds ?? 0, ((bytes ?? 0) * 8) / 1e6 / limit));
 </script>
 
@@ -21,5 +21,5 @@
   <p>{say.carries(measured.from.name, measured.to.name, speed(mbps))}</p>
   {#if mbps < LOW_MBPS}<p><strong>{say.underLow}</strong></p>{/if}
   {#if bytes !== null}<p>{say.firstReplication(size(bytes), duration(seconds * 1000))}</p>{/if}
-  {#if seconds > wish.every * 60}<p>{say.longerThanCycle}</p>{/if}
+  {#if seconds > draft.every * 60}<p>{say.longerThanCycle}</p>{/if}
 </Remark>

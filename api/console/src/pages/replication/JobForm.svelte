@@ -31,8 +31,8 @@
     settings,
     SHORTEST_WITH_START,
     siteTarget,
-    wishOf,
-  } from './wish';
+    draftOf,
+  } from './draft';
 
   /** `site`: the only target that a new job may have. */
   const {
@@ -45,8 +45,8 @@
   const say = words.jobs;
   const shared = words.compute;
   const sending = new Sending();
-  const before = untrack(() => wishOf(job, kind, site));
-  let wish = $state({ ...before });
+  const before = untrack(() => draftOf(job, kind, site));
+  let draft = $state({ ...before });
   const isBackup = $derived(kind === 'backup');
   const servers = new Polled<Page<Pick<Server, 'name'>>>(() => (may('vps.read') ? '/vps-names' : null));
   const datasets = new Polled<Page<Dataset>>(() => (isBackup ? '/datasets' : null));
@@ -65,36 +65,36 @@
   );
   const hasNoPool = (name: string) =>
     storage.value?.items.some(({ host, pools }) => host.name === name && pools.length === 0) ?? false;
-  const hasStart = $derived(wish.every >= SHORTEST_WITH_START);
+  const hasStart = $derived(draft.every >= SHORTEST_WITH_START);
   /** A measurement holds for the host and the servers that it was made with. */
-  const link = $derived(JSON.stringify([wish.target, wish.selection, wish.listed]));
+  const link = $derived(JSON.stringify([draft.target, draft.selection, draft.listed]));
   let measured = $state.raw<{ link: string; answer: Measured | null } | null>(null);
   const mustMeasure = $derived(
-    job === null && !isBackup && wish.target !== ANY_HOST && measured?.link !== link,
+    job === null && !isBackup && draft.target !== ANY_HOST && measured?.link !== link,
   );
 
   $effect(() => {
-    if (isBackup && wish.target === '' && targets.length === 1) wish.target = targets[0] ?? '';
+    if (isBackup && draft.target === '' && targets.length === 1) draft.target = targets[0] ?? '';
   });
 
   function request() {
     if (job !== null) {
-      const isSame = wish.selection === before.selection && wish.listed.join() === before.listed.join();
-      const target = wish.target === before.target ? {} : destination(wish, kind);
+      const isSame = draft.selection === before.selection && draft.listed.join() === before.listed.join();
+      const target = draft.target === before.target ? {} : destination(draft, kind);
       return {
         ...target,
-        ...(job.follows_defaults ? changedSettings(wish, before, kind) : settings(wish, kind)),
-        ...failover(wish, before, kind),
-        ...(isSame ? {} : selection(wish)),
+        ...(job.follows_defaults ? changedSettings(draft, before, kind) : settings(draft, kind)),
+        ...failover(draft, before, kind),
+        ...(isSame ? {} : selection(draft)),
       };
     }
-    if (wish.name.trim() === '') refuse('name', say.nameMissing);
+    if (draft.name.trim() === '') refuse('name', say.nameMissing);
     return {
-      name: wish.name.trim(),
-      ...destination(wish, kind),
-      ...settings(wish, kind),
-      ...failover(wish, before, kind),
-      ...selection(wish),
+      name: draft.name.trim(),
+      ...destination(draft, kind),
+      ...settings(draft, kind),
+      ...failover(draft, before, kind),
+      ...selection(draft),
     };
   }
 
@@ -106,12 +106,12 @@
       measured = {
         link,
         answer: await sending.run(() =>
-          api.write<Measured>('POST', '/links/measure', { ...destination(wish, kind), ...selection(wish) }),
+          api.write<Measured>('POST', '/links/measure', { ...destination(draft, kind), ...selection(draft) }),
         ),
       };
       return;
     }
-    const name = wish.name.trim();
+    const name = draft.name.trim();
     if (
       (await sending.run(() =>
         job === null ? api.write('POST', '/schedules', body) : api.write('PATCH', `/schedules/${name}`, body),
@@ -142,13 +142,13 @@
       placeholder={isBackup ? 'nightly' : 'offsite'}
       label={shared.name}
       {sending}
-      bind:value={wish.name}
+      bind:value={draft.name}
     />
   {/if}
   {#if !isToSite(before)}
     <Select
       label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost}
-      bind:value={wish.target}
+      bind:value={draft.target}
     >
       <option value="">{say.choose}</option>
       {#if !isBackup}<option value={ANY_HOST}>{say.anyHost}</option>{/if}
@@ -160,19 +160,19 @@
         </optgroup>{/if}
     </Select>
   {/if}
-  <Select label={words.titles.servers} bind:value={wish.selection}>
+  <Select label={words.titles.servers} bind:value={draft.selection}>
     <option value="all">{say.allServers}</option>
     <option value="listed">{say.listed}</option>
     {#each sessions.me?.partitions ?? [] as name (name)}<option value="partition {name}">
         {say.allOf(name)}
       </option>{/each}
   </Select>
-  {#if wish.selection === 'listed'}<Checks
+  {#if draft.selection === 'listed'}<Checks
       legend={say.listed}
       names={(servers.value?.items ?? []).map(({ name }) => name)}
-      bind:chosen={wish.listed}
+      bind:chosen={draft.listed}
     />{/if}
-  <Select label={say.cycle} bind:value={wish.every}>
+  <Select label={say.cycle} bind:value={draft.every}>
     {#each CYCLES as minutes (minutes)}<option value={minutes}>{say.every(minutes)}</option>{/each}
   </Select>
   <div class="pair">
@@ -184,9 +184,9 @@
       label={say.initial[kind]}
       hint={hasStart ? say.initialHint : say.initialRefused}
       {sending}
-      bind:value={wish.at}
+      bind:value={draft.at}
     />
-    <Field name="time_zone" disabled={!hasStart} label={say.zone} {sending} bind:value={wish.zone} />
+    <Field name="time_zone" disabled={!hasStart} label={say.zone} {sending} bind:value={draft.zone} />
   </div>
   <div class="pair">
     {#if !isBackup}<Field
@@ -194,7 +194,7 @@
         inputmode="numeric"
         label={say.keep}
         {sending}
-        bind:value={wish.keep}
+        bind:value={draft.keep}
       />{/if}
     <Field
       name="limit"
@@ -202,19 +202,19 @@
       placeholder={say.noLimit}
       label={say.limit}
       {sending}
-      bind:value={wish.limit}
+      bind:value={draft.limit}
     />
   </div>
-  {#if isToSite(wish)}<p class="dim">{say.atSiteMore}</p>{:else if !isBackup}<FailoverFields
+  {#if isToSite(draft)}<p class="dim">{say.atSiteMore}</p>{:else if !isBackup}<FailoverFields
       {sending}
-      bind:wish
+      bind:draft
     />{/if}
-  <Check label={say.enabled} bind:checked={wish.enabled} />
+  <Check label={say.enabled} bind:checked={draft.enabled} />
   <div role="status" class:unseen={measured?.link !== link}>
     {#if measured?.link === link}
       {#if measured.answer === null}<Remark>{say.notMeasured}</Remark>{:else}<Forecast
           measured={measured.answer}
-          {wish}
+          {draft}
         />{/if}
     {/if}
   </div>

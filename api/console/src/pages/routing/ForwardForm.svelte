@@ -17,28 +17,28 @@
 
   const say = words.routing;
   const sending = new Sending();
-  const wish = $state({
+  const draft = $state({
     protocol: 'udp',
     ports: '',
     toPort: '',
     at: untrack(() => server.forwards[0]?.at ?? ''),
   });
   /** A range keeps its ports. */
-  const isRange = $derived(/[-–]/.test(wish.ports));
+  const isRange = $derived(/[-–]/.test(draft.ports));
 
   function request() {
     return {
-      protocol: wish.protocol,
-      ports: readPorts(wish.ports) ?? refuse('ports', say.notPorts),
+      protocol: draft.protocol,
+      ports: readPorts(draft.ports) ?? refuse('ports', say.notPorts),
       to_port:
-        isRange || given(wish.toPort) === undefined ? undefined : whole('to_port', wish.toPort, 1, MAX_PORT),
-      at: given(wish.at),
+        isRange || given(draft.toPort) === undefined ? undefined : whole('to_port', draft.toPort, 1, MAX_PORT),
+      at: given(draft.at),
     };
   }
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('POST', `/vps/${server.id}/forwards`, request()))) === null) return;
-    done(server.name, words.compute.added(nameOf(wish)));
+    done(server.name, words.compute.added(nameOf(draft)));
     onclose();
   }
 </script>
@@ -51,10 +51,10 @@
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.protocol} bind:value={wish.protocol}>
+  <Select label={say.protocol} bind:value={draft.protocol}>
     <option value="udp">UDP</option><option value="tcp">TCP</option>
   </Select>
-  <Field name="ports" label={say.ports} hint={say.portsHint} {sending} bind:value={wish.ports} />
+  <Field name="ports" label={say.ports} hint={say.portsHint} {sending} bind:value={draft.ports} />
   {#if !isRange}
     <Field
       name="to_port"
@@ -62,7 +62,7 @@
       label={say.toPort}
       hint={say.toPortHint}
       {sending}
-      bind:value={wish.toPort}
+      bind:value={draft.toPort}
     />
   {/if}
   <Field
@@ -72,7 +72,7 @@
     hint={server.forwards.length > 0 ? say.atShared : say.atHint}
     readonly={server.forwards.length > 0}
     {sending}
-    bind:value={wish.at}
+    bind:value={draft.at}
   />
   <Remark>{say.restarts}</Remark>
 </DialogForm>

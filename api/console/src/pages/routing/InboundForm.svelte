@@ -11,7 +11,7 @@
   import type { PortRule, Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
-  import { changeOf, itemsOf, sourcesOf, wishOf, type Wish } from './inbound';
+  import { changeOf, itemsOf, sourcesOf, draftOf, type Draft } from './inbound';
 
   interface Props {
     server: Server;
@@ -26,14 +26,14 @@
   const sending = new Sending();
   const first = untrack(() => begin);
   const replaces = typeof first !== 'string';
-  const wish = $state<Wish>(
-    typeof first === 'string' ? { ports: first, who: 'named', networks: '', phones: false } : wishOf(first),
+  const draft = $state<Draft>(
+    typeof first === 'string' ? { ports: first, who: 'named', networks: '', phones: false } : draftOf(first),
   );
 
   function request(): object {
-    if (itemsOf(wish.ports).length === 0) refuse('open', say.noPorts);
-    if (wish.who === 'named' && sourcesOf(wish).length === 0) refuse('from', say.noSource);
-    return changeOf(wish, replaces);
+    if (itemsOf(draft.ports).length === 0) refuse('open', say.noPorts);
+    if (draft.who === 'named' && sourcesOf(draft).length === 0) refuse('from', say.noSource);
+    return changeOf(draft, replaces);
   }
 
   async function send(): Promise<void> {
@@ -58,22 +58,22 @@
     hint={say.portsHint}
     readonly={replaces}
     {sending}
-    bind:value={wish.ports}
+    bind:value={draft.ports}
   />
-  <Select label={say.openTo} bind:value={wish.who}>
+  <Select label={say.openTo} bind:value={draft.who}>
     <option value="named">{say.named}</option>
     <option value="everybody">{say.everybody}</option>
     <option value="closed">{say.closed}</option>
   </Select>
-  {#if wish.who === 'named'}
+  {#if draft.who === 'named'}
     <Field
       name="from"
       autocapitalize="off"
       label={say.networks}
       hint={say.networksHint}
       {sending}
-      bind:value={wish.networks}
+      bind:value={draft.networks}
     />
-    <Check label={say.alsoPhones} bind:checked={wish.phones} />
+    <Check label={say.alsoPhones} bind:checked={draft.phones} />
   {/if}
 </DialogForm>

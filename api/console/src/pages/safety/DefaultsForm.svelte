@@ -32,15 +32,15 @@
 
   /** The defaults that the form began with. */
   let before = $state.raw<Defaults | null>(null);
-  let wish = $state<Choice | null>(null);
+  let draft = $state<Choice | null>(null);
   $effect(() => {
     const present = stored.value?.defaults;
     if (present === undefined || before !== null) return;
     before = present;
-    wish = { ...choiceOf(present), ...untrack(() => proposed) };
+    draft = { ...choiceOf(present), ...untrack(() => proposed) };
   });
 
-  const change = $derived(before === null || wish === null ? {} : differences(choiceOf(before), wish));
+  const change = $derived(before === null || draft === null ? {} : differences(choiceOf(before), draft));
   const isChanged = $derived(Object.keys(change).length > 0);
   const preview = new Polled<DefaultsEffect>(() =>
     isChanged ? `/readiness/defaults${api.query(change)}` : null,
@@ -64,8 +64,8 @@
   {onclose}
 >
   <p class="dim">{say.defaultsMore}</p>
-  {#if wish === null}<Loading of={stored} />{:else}
-    <Fields bind:wish />
+  {#if draft === null}<Loading of={stored} />{:else}
+    <Fields bind:draft />
     <div class="effect" role="status">
       <h3>{say.effect}</h3>
       {#if !isChanged}<p class="dim">{say.unchanged}</p>
@@ -81,7 +81,7 @@
         {#if effect.mails_administrators}<p>{say.mailsAdministrators}</p>{/if}
       {/if}
     </div>
-    {#if wish.copy_every !== 'off'}<Lease />{/if}
+    {#if draft.copy_every !== 'off'}<Lease />{/if}
   {/if}
 </DialogForm>
 

@@ -10,11 +10,11 @@
   import { capital, REPLICATION_CYCLES, every, summary, usableDatasets, type Choice } from './settings';
 
   /** `isOfServer`: each choice can be left to the defaults. */
-  let { wish = $bindable(), isOfServer = false }: { wish: Choice; isOfServer?: boolean } = $props();
+  let { draft = $bindable(), isOfServer = false }: { draft: Choice; isOfServer?: boolean } = $props();
 
   const say = words.safety;
-  const first = wish.backup;
-  const proofCycles = [...new Set(['24h', '7d', '30d', wish.prove_every ?? 'off'])].filter(
+  const first = draft.backup;
+  const proofCycles = [...new Set(['24h', '7d', '30d', draft.prove_every ?? 'off'])].filter(
     (cycle) => cycle !== 'off',
   );
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
@@ -36,23 +36,23 @@
 
 {#snippet usual()}{#if isOfServer}<option value="default">{say.asDefaults}</option>{/if}{/snippet}
 
-<Select label={say.copies} {hint} bind:value={wish.copy_every}>
+<Select label={say.copies} {hint} bind:value={draft.copy_every}>
   {@render usual()}
   {#each REPLICATION_CYCLES as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
   <option value="off">{say.off}</option>
 </Select>
-<Select label={say.failover} bind:value={wish.failover}>
+<Select label={say.failover} bind:value={draft.failover}>
   {@render usual()}
   <option value="automatic">{say.failovers.automatic}</option>
   <option value="manual">{say.failovers.manual}</option>
 </Select>
-<Select label={say.backup} hint={datasets.value?.total === 0 ? say.noDataset : ''} bind:value={wish.backup}>
+<Select label={say.backup} hint={datasets.value?.total === 0 ? say.noDataset : ''} bind:value={draft.backup}>
   {@render usual()}
   {#each names as name (name)}<option value={name}>{say.inDataset(visible(name))}</option>{/each}
   <option value="off">{say.off}</option>
 </Select>
-{#if wish.prove_every !== undefined}
-  <Select label={say.proofs} hint={say.proofsHint} bind:value={wish.prove_every}>
+{#if draft.prove_every !== undefined}
+  <Select label={say.proofs} hint={say.proofsHint} bind:value={draft.prove_every}>
     {#each proofCycles as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
     <option value="off">{say.off}</option>
   </Select>

@@ -17,14 +17,14 @@
   const sending = new Sending();
   const { copy_every, failover, backup, apart_from, together_with } = untrack(() => server.safety);
   const before: Choice = { copy_every, failover, backup };
-  let wish = $state({ ...before });
+  let draft = $state({ ...before });
   let apart = $state(apart_from.join(', '));
   let together = $state(together_with.join(', '));
 
   async function send(): Promise<void> {
     const change = differences(
       { ...before, apart_from, together_with },
-      { ...wish, apart_from: namesIn(apart), together_with: namesIn(together) },
+      { ...draft, apart_from: namesIn(apart), together_with: namesIn(together) },
     );
     if (Object.keys(change).length === 0) return onclose();
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, change))) === null) return;
@@ -42,7 +42,7 @@
   {onclose}
 >
   <p class="dim">{say.jobsFirst}</p>
-  <Fields isOfServer bind:wish />
+  <Fields isOfServer bind:draft />
   <Field
     name="apart_from"
     autocapitalize="off"

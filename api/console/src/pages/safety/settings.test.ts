@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Dataset, Defaults } from '../compute/dto';
-import { CYCLES } from '../replication/wish';
+import { CYCLES } from '../replication/draft';
 import { readSpan } from '../compute/spans';
 import { choiceOf, REPLICATION_CYCLES, differences, factsOf, namesIn, summary, usableDatasets } from './settings';
 

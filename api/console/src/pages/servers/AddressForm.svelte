@@ -22,10 +22,10 @@
   const form = words.serverForms;
   const shared = words.compute;
   const sending = new Sending();
-  const wish = $state(untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })));
+  const draft = $state(untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })));
   let link = $state.raw<Link | null>(null);
 
-  const { nic, removed } = $derived(placement(server.nics, wish.network, link, old?.address ?? null));
+  const { nic, removed } = $derived(placement(server.nics, draft.network, link, old?.address ?? null));
   const isNewNic = $derived(nic === null && link !== null);
   const isFull = $derived(isNewNic && server.nics.length >= MAX_NICS);
   const hasMac = $derived(isNewNic && !isFull && old === null);
@@ -40,12 +40,12 @@
   );
 
   function mac(): string | null | undefined {
-    if (!hasMac || given(wish.mac) === undefined) return undefined;
-    return flawOf(wish.mac) === null ? readMac(wish.mac) : refuse('mac', form.unusableMac(wish.mac));
+    if (!hasMac || given(draft.mac) === undefined) return undefined;
+    return flawOf(draft.mac) === null ? readMac(draft.mac) : refuse('mac', form.unusableMac(draft.mac));
   }
 
   function write(): Promise<unknown> {
-    const body = { network: given(wish.network), address: given(wish.address) };
+    const body = { network: given(draft.network), address: given(draft.address) };
     return old === null
       ? api.write('POST', `/vps/${server.id}/addresses`, { ...body, mac: mac() })
       : api.write('PUT', pathOf(server, old.address), body);
@@ -77,8 +77,8 @@
     {hint}
     label={old === null ? shared.address : form.newAddress}
     {sending}
-    bind:network={wish.network}
-    bind:address={wish.address}
+    bind:network={draft.network}
+    bind:address={draft.address}
     bind:link
   />
   {#if hasMac}<Field
@@ -88,7 +88,7 @@
       label={say.mac}
       hint={form.anyMac}
       {sending}
-      bind:value={wish.mac}
+      bind:value={draft.mac}
     />{/if}
   <p>{say.addressApplies[server.engine]}</p>
   {#if old !== null}<Remark>

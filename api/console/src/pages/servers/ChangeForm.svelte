@@ -31,7 +31,7 @@
     if (!onlyName) return usage.follow();
   });
 
-  const wish = $state(
+  const draft = $state(
     untrack(() => ({
       name: server.name,
       memory: writeSize(server.memory_bytes),
@@ -47,17 +47,17 @@
 
   /** Only what differs, so that another user's change of the rest stays. */
   function changes() {
-    const cpus = readCpus(wish.cpus, server.engine) ?? refuse('cpus', form.notCpus[server.engine](wish.cpus));
+    const cpus = readCpus(draft.cpus, server.engine) ?? refuse('cpus', form.notCpus[server.engine](draft.cpus));
     const before = { ...server, cpus: server.cpus ?? 0, time_zone: server.time_zone ?? '' };
     const all = {
-      name: wish.name.trim(),
-      memory_bytes: bytes('memory', wish.memory),
+      name: draft.name.trim(),
+      memory_bytes: bytes('memory', draft.memory),
       cpus,
-      grace_seconds: whole('grace', wish.grace, 0, 600),
-      priority: whole('priority', wish.priority, 0, 1000),
-      time_zone: wish.zone.trim(),
-      exclude_from_backup: wish.exclusion,
-      partition: wish.partition,
+      grace_seconds: whole('grace', draft.grace, 0, 600),
+      priority: whole('priority', draft.priority, 0, 1000),
+      time_zone: draft.zone.trim(),
+      exclude_from_backup: draft.exclusion,
+      partition: draft.partition,
     };
     return Object.fromEntries(
       Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value),
@@ -66,7 +66,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes()))) === null) return;
-    done(server.name, shared.saved(wish.name.trim()));
+    done(server.name, shared.saved(draft.name.trim()));
     onclose();
   }
 </script>
@@ -85,7 +85,7 @@
     label={shared.name}
     hint={shared.nameHint}
     {sending}
-    bind:value={wish.name}
+    bind:value={draft.name}
   />
   {#if !onlyName}
     <Field
@@ -93,7 +93,7 @@
       label={shared.memory}
       hint="{shared.sizeHint} {server.engine === 'qemu' ? form.atNextStart : form.memoryAtOnce}"
       {sending}
-      bind:value={wish.memory}
+      bind:value={draft.memory}
     />
     <Field
       name="cpus"
@@ -101,7 +101,7 @@
       label={say.cpus}
       hint="{form.cpusHint[server.engine]} {server.engine === 'qemu' ? form.atNextStart : form.atOnce}"
       {sending}
-      bind:value={wish.cpus}
+      bind:value={draft.cpus}
     />
     <Field
       name="grace"
@@ -109,7 +109,7 @@
       label={say.grace}
       hint={form.graceHint}
       {sending}
-      bind:value={wish.grace}
+      bind:value={draft.grace}
     />
     <Field
       name="priority"
@@ -117,23 +117,23 @@
       label={say.priority}
       hint="{form.priorityHint} {isProvider() ? '' : form.priorityOfProvider}"
       {sending}
-      bind:value={wish.priority}
+      bind:value={draft.priority}
     />
     {#if server.engine === 'lxc'}<ZoneField
         hint="{form.timeZoneHint} {form.atOnce}"
         {sending}
-        bind:value={wish.zone}
+        bind:value={draft.zone}
       />{/if}
     {#if customers.length > 1}
       <Select
         label={shared.customer}
-        hint={wish.partition === server.partition ? '' : form.newOwner}
-        bind:value={wish.partition}
+        hint={draft.partition === server.partition ? '' : form.newOwner}
+        bind:value={draft.partition}
       >
         {#each customers as name (name)}<option>{name}</option>{/each}
       </Select>
     {/if}
-    <Exclusion bind:value={wish.exclusion} />
+    <Exclusion bind:value={draft.exclusion} />
     <div>
       <h3>{say.storage}</h3>
       <Loading of={usage} />

@@ -31,7 +31,7 @@
     if (mayInclude) return jobs.follow();
   });
 
-  const wish = $state(
+  const draft = $state(
     untrack(() => ({
       name: `${server.name.slice(0, 25)}-clone`,
       network: server.network ?? '',
@@ -66,13 +66,13 @@
 
   async function send(): Promise<void> {
     const body = {
-      name: wish.name.trim(),
-      network: given(wish.network),
-      address: given(wish.address),
-      replicate: given(wish.replicate),
+      name: draft.name.trim(),
+      network: given(draft.network),
+      address: given(draft.address),
+      replicate: given(draft.replicate),
       exclude_from_backup: exclusion,
-      start: wish.start,
-      ...(wish.withTrunks && { with_trunks: true }),
+      start: draft.start,
+      ...(draft.withTrunks && { with_trunks: true }),
     };
     const started = await sending.run(() => api.write<Started>('POST', `/vps/${server.id}/clone`, body));
     if (started === null) return;
@@ -96,19 +96,19 @@
     label={shared.name}
     hint={shared.nameHint}
     {sending}
-    bind:value={wish.name}
+    bind:value={draft.name}
   />
   <NicFields
     customer={server.partition}
     usual={server.network === null ? [] : [server.network]}
     {sending}
-    bind:network={wish.network}
-    bind:address={wish.address}
+    bind:network={draft.network}
+    bind:address={draft.address}
     bind:link
   />
   {#if addressesOf(server).length > 1}<p>{leavesLink ? form.cloneElsewhere : form.cloneAddresses}</p>{/if}
   {#if mayInclude}
-    <Select label={form.include} {hint} bind:value={wish.replicate}>
+    <Select label={form.include} {hint} bind:value={draft.replicate}>
       <option value="">{anyway.length > 0 ? form.noFurtherJob : form.notIncluded}</option>
       {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_auto: isAuto, to_site: site } (name)}<option
           value={name}
@@ -118,6 +118,6 @@
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />
-  <Check label={shared.withTrunks} bind:checked={wish.withTrunks} />
-  <Check label={form.startNow} bind:checked={wish.start} />
+  <Check label={shared.withTrunks} bind:checked={draft.withTrunks} />
+  <Check label={form.startNow} bind:checked={draft.start} />
 </DialogForm>

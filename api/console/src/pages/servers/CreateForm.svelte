@@ -46,7 +46,7 @@
   $effect(() => storage.follow());
 
   const customers = sessions.me?.partitions ?? [];
-  const wish = $state({
+  const draft = $state({
     name: '',
     source: 'lxc asterisk',
     image: '',
@@ -76,20 +76,20 @@
   });
 
   const template = $derived(
-    templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source),
+    templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === draft.source),
   );
   const offered = $derived(
     (images.value ?? []).filter(
       (image) => customer === 'system' || image.offered_to_all || image.offered_to.includes(customer),
     ),
   );
-  const isImage = $derived(wish.source.startsWith('image'));
-  const isIso = $derived(wish.source.startsWith('iso '));
-  const kind = $derived(wish.source.startsWith('qemu ') || isIso || wish.source === BY_DISK ? 'qemu' : 'lxc');
+  const isImage = $derived(draft.source.startsWith('image'));
+  const isIso = $derived(draft.source.startsWith('iso '));
+  const kind = $derived(draft.source.startsWith('qemu ') || isIso || draft.source === BY_DISK ? 'qemu' : 'lxc');
   /** Null for a user who cannot list the hosts. */
   const able = $derived(storage.value?.items.filter((row) => canRun(row, kind)) ?? null);
   const lack = $derived(kind === 'lxc' ? (templates.value?.missing ?? template?.missing) : null);
-  const candidates = $derived(able?.filter(({ host }) => wish.host === '' || host.name === wish.host) ?? []);
+  const candidates = $derived(able?.filter(({ host }) => draft.host === '' || host.name === draft.host) ?? []);
   const needsEmulation = $derived(
     kind === 'qemu' &&
       candidates.length > 0 &&
@@ -100,50 +100,50 @@
       ? say.notReady
       : able?.length === 0
         ? ready.noHostFor[kind]
-        : needsEmulation && !wish.emulate
+        : needsEmulation && !draft.emulate
           ? ready.needsEmulation
           : null,
   );
 
   $effect(() => {
-    if (able !== null && !able.some(({ host }) => host.name === wish.host)) wish.host = '';
+    if (able !== null && !able.some(({ host }) => host.name === draft.host)) draft.host = '';
   });
 
   function request() {
-    const [engine, name] = wish.source.split(' ');
+    const [engine, name] = draft.source.split(' ');
     return {
-      name: wish.name.trim(),
+      name: draft.name.trim(),
       ...(isIso
         ? { iso: name }
         : isImage
-          ? { image: name ?? wish.image.trim() }
+          ? { image: name ?? draft.image.trim() }
           : { template: name, engine }),
-      root_password: wish.password || undefined,
-      ssh_keys: linesOf(wish.keys),
+      root_password: draft.password || undefined,
+      ssh_keys: linesOf(draft.keys),
       ...(kind === 'lxc'
-        ? { env: linesOf(wish.env), time_zone: given(wish.zone) }
+        ? { env: linesOf(draft.env), time_zone: given(draft.zone) }
         : {
             engine: kind,
-            firmware: wish.firmware,
-            cpu_model: given(wish.cpuModel),
-            user_data: given(wish.userData) && `${wish.userData.trim()}\n`,
+            firmware: draft.firmware,
+            cpu_model: given(draft.cpuModel),
+            user_data: given(draft.userData) && `${draft.userData.trim()}\n`,
           }),
-      memory_bytes: bytes('memory', wish.memory),
-      cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', form.notCpus[kind](wish.cpus))) || undefined,
+      memory_bytes: bytes('memory', draft.memory),
+      cpus: (readCpus(draft.cpus, kind) ?? refuse('cpus', form.notCpus[kind](draft.cpus))) || undefined,
       ...limits?.request(),
-      ...(isIso && { disk_bytes: bytes('disk_bytes', wish.disk) }),
+      ...(isIso && { disk_bytes: bytes('disk_bytes', draft.disk) }),
       partition: given(customer),
-      host: given(wish.host) ?? 'auto',
+      host: given(draft.host) ?? 'auto',
       ...differences(AS_DEFAULTS, safety),
-      network: given(wish.network),
-      address: given(wish.address),
-      allow_emulation: kind === 'qemu' && wish.emulate,
-      start: wish.start,
+      network: given(draft.network),
+      address: given(draft.address),
+      allow_emulation: kind === 'qemu' && draft.emulate,
+      start: draft.start,
     };
   }
 
   async function send(): Promise<void> {
-    const name = wish.name.trim();
+    const name = draft.name.trim();
     const created = await sending.run(() => api.write<Created>('POST', '/vps', request()));
     if (created === null) return;
     began(name, 'create', created);
@@ -171,9 +171,9 @@
     label={shared.name}
     hint={shared.nameHint}
     {sending}
-    bind:value={wish.name}
+    bind:value={draft.name}
   />
-  <Select label={shared.template} hint={aboutTemplate(template)} bind:value={wish.source}>
+  <Select label={shared.template} hint={aboutTemplate(template)} bind:value={draft.source}>
     {#each templates.value?.items ?? [] as { name, engine, missing } (`${engine} ${name}`)}
       <option value="{engine} {name}">
         {missing === null ? `${name} (${shared.engines[engine]})` : ready.notReady(name)}
@@ -193,35 +193,35 @@
       {refused}
       {#if able?.length === 0}<a href="/storage">{say.seeStorage}</a>{/if}
     </Remark>{/if}
-  {#if wish.source === BY_PATH}<Field
+  {#if draft.source === BY_PATH}<Field
       name="image"
       label={form.image}
       hint={form.imageHint}
       {sending}
-      bind:value={wish.image}
+      bind:value={draft.image}
     />{/if}
   {#if kind === 'qemu'}
-    {#if wish.source === BY_DISK}<Field
+    {#if draft.source === BY_DISK}<Field
         name="image"
         label={machine.disk}
         hint={machine.diskHint}
         {sending}
-        bind:value={wish.image}
+        bind:value={draft.image}
       />{/if}
     {#if isIso}<Field
         name="disk_bytes"
         label={machine.emptyDisk}
         hint={machine.emptyDiskHint}
         {sending}
-        bind:value={wish.disk}
+        bind:value={draft.disk}
       />{/if}
-    <Select label={machine.firmware} bind:value={wish.firmware}>
+    <Select label={machine.firmware} bind:value={draft.firmware}>
       <option value="bios">BIOS</option><option value="uefi">UEFI</option>
     </Select>
-    <Select label={machine.cpuModel} hint={machine.cpuModelHint} bind:value={wish.cpuModel}>
+    <Select label={machine.cpuModel} hint={machine.cpuModelHint} bind:value={draft.cpuModel}>
       <option value="">{machine.hostModel}</option><option>x86-64-v2</option><option>x86-64-v3</option>
     </Select>
-    <Check label={form.emulate} bind:checked={wish.emulate} />
+    <Check label={form.emulate} bind:checked={draft.emulate} />
   {/if}
   {#if !isIso}
     <Field
@@ -231,26 +231,26 @@
       label={say.password}
       hint={kind === 'qemu' ? machine.needsCloudInit : isImage ? form.passwordNeeded : form.passwordHint}
       {sending}
-      bind:value={wish.password}
+      bind:value={draft.password}
     />
-    <Lines name="ssh_keys" label={form.sshKeys} hint={form.sshKeysHint} {sending} bind:value={wish.keys} />
+    <Lines name="ssh_keys" label={form.sshKeys} hint={form.sshKeysHint} {sending} bind:value={draft.keys} />
     {#if kind === 'qemu'}<Lines
         name="user_data"
         label={machine.userData}
         hint={machine.userDataHint}
         rows={4}
         {sending}
-        bind:value={wish.userData}
+        bind:value={draft.userData}
       />{/if}
   {/if}
-  <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />
+  <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={draft.memory} />
   <Field
     name="cpus"
     inputmode="decimal"
     label={say.cpus}
     hint={form.cpusHint[kind]}
     {sending}
-    bind:value={wish.cpus}
+    bind:value={draft.cpus}
   />
   {#if customers.length > 1}
     <Select label={shared.customer} bind:value={customer}>
@@ -258,7 +258,7 @@
     </Select>
   {/if}
   {#if may('host.read')}
-    <Select label={shared.host} hint={wish.host === '' ? form.anyHostHint : ''} bind:value={wish.host}>
+    <Select label={shared.host} hint={draft.host === '' ? form.anyHostHint : ''} bind:value={draft.host}>
       <option value="">{form.anyHost}</option>
       {#each storage.value?.items ?? [] as row (row.host.id)}
         <option value={row.host.name} disabled={!canRun(row, kind)}>
@@ -267,23 +267,23 @@
       {/each}
     </Select>
   {/if}
-  <NicFields {customer} {sending} bind:network={wish.network} bind:address={wish.address} />
+  <NicFields {customer} {sending} bind:network={draft.network} bind:address={draft.address} />
   {#if kind === 'lxc'}
-    <ZoneField hint={form.timeZoneHint} {sending} bind:value={wish.zone} />
-    <Lines name="env" label={form.variables} hint={form.variablesHint} {sending} bind:value={wish.env} />
+    <ZoneField hint={form.timeZoneHint} {sending} bind:value={draft.zone} />
+    <Lines name="env" label={form.variables} hint={form.variablesHint} {sending} bind:value={draft.env} />
   {/if}
-  {#if may('replication.edit')}<Fields isOfServer bind:wish={safety} />{/if}
+  {#if may('replication.edit')}<Fields isOfServer bind:draft={safety} />{/if}
   <details bind:open={isUnfolded}>
     <summary>{say.parts.limits}</summary>
     {#if later.Component !== null}<later.Component
         engine={kind}
-        memory={wish.memory}
+        memory={draft.memory}
         {sending}
         onrefused={() => (isUnfolded = true)}
         bind:this={limits}
       />{/if}
   </details>
-  <Check label={form.startNow} bind:checked={wish.start} />
+  <Check label={form.startNow} bind:checked={draft.start} />
 </DialogForm>
 
 <style>

@@ -20,7 +20,7 @@
   const sending = new Sending();
   const before = untrack(() => server);
   const { kind, value } = readCheck(before.check);
-  const wish = $state({
+  const draft = $state({
     kind,
     port: kind === 'sip' ? value : '5060',
     command: kind === 'command' ? value : '',
@@ -29,19 +29,19 @@
   const hasCommand = kind === 'command' || (before.engine === 'lxc' && may('vps.enter'));
   const kinds = Object.entries(say.checks).filter(([name]) => name !== 'command' || hasCommand);
 
-  function wishedCheck(): string {
-    if (wish.kind === 'sip') return `sip:${whole('check', wish.port, 1, 65_535)}`;
-    return wish.kind === 'command'
-      ? `command:${wish.command.trim() || refuse('check', say.noCommand)}`
-      : wish.kind;
+  function draftCheck(): string {
+    if (draft.kind === 'sip') return `sip:${whole('check', draft.port, 1, 65_535)}`;
+    return draft.kind === 'command'
+      ? `command:${draft.command.trim() || refuse('check', say.noCommand)}`
+      : draft.kind;
   }
 
   /** Only what differs, so that another user's change of the rest stays. */
   function changes() {
-    const check = wishedCheck();
+    const check = draftCheck();
     return {
       ...(check !== before.check && { check }),
-      ...(wish.restarts !== before.restart_when_silent && { restart_when_silent: wish.restarts }),
+      ...(draft.restarts !== before.restart_when_silent && { restart_when_silent: draft.restarts }),
     };
   }
 
@@ -60,23 +60,23 @@
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.check} hint={say.checkHint} bind:value={wish.kind}>
+  <Select label={say.check} hint={say.checkHint} bind:value={draft.kind}>
     {#each kinds as [name, text] (name)}<option value={name}>{text}</option>{/each}
   </Select>
-  {#if wish.kind === 'sip'}<Field
+  {#if draft.kind === 'sip'}<Field
       name="check"
       inputmode="numeric"
       label={say.port}
       {sending}
-      bind:value={wish.port}
+      bind:value={draft.port}
     />{/if}
-  {#if wish.kind === 'command'}<Field
+  {#if draft.kind === 'command'}<Field
       name="check"
       autocapitalize="off"
       label={say.command}
       hint={say.commandHint}
       {sending}
-      bind:value={wish.command}
+      bind:value={draft.command}
     />{/if}
-  {#if wish.kind !== 'off'}<Check label={say.restartWhenSilent} bind:checked={wish.restarts} />{/if}
+  {#if draft.kind !== 'off'}<Check label={say.restartWhenSilent} bind:checked={draft.restarts} />{/if}
 </DialogForm>

@@ -15,10 +15,10 @@
   const say = words.service.testCall;
   const sending = new Sending();
   const { mode, account, echo_number: echo } = untrack(() => before);
-  const wish = $state({ mode, account: account ?? '', password: '', echo_number: echo ?? '' });
+  const draft = $state({ mode, account: account ?? '', password: '', echo_number: echo ?? '' });
 
   async function send(): Promise<void> {
-    const body = wish.mode === 'account' ? wish : { mode: wish.mode };
+    const body = draft.mode === 'account' ? draft : { mode: draft.mode };
     if ((await sending.run(() => api.write('PUT', `/vps/${server.id}/test-call`, body))) === null) return;
     done(server.name, words.compute.saved(server.name));
     onclose();
@@ -33,17 +33,17 @@
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.mode} bind:value={wish.mode}>
+  <Select label={say.mode} bind:value={draft.mode}>
     {#each Object.entries(say.modes) as [name, text] (name)}<option value={name}>{text}</option>{/each}
   </Select>
-  {#if wish.mode === 'account'}
+  {#if draft.mode === 'account'}
     <Field
       name="account"
       autocapitalize="off"
       label={say.account}
       hint={say.accountHint}
       {sending}
-      bind:value={wish.account}
+      bind:value={draft.account}
     />
     <Field
       name="password"
@@ -51,8 +51,8 @@
       autocomplete="new-password"
       label={say.password}
       {sending}
-      bind:value={wish.password}
+      bind:value={draft.password}
     />
-    <Field name="echo_number" label={say.echo} hint={say.echoHint} {sending} bind:value={wish.echo_number} />
+    <Field name="echo_number" label={say.echo} hint={say.echoHint} {sending} bind:value={draft.echo_number} />
   {/if}
 </DialogForm>

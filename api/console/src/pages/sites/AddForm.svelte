@@ -21,15 +21,15 @@
   const say = words.sites;
   const shared = words.compute;
   const sending = new Sending();
-  const wish = $state({ name: '', invitation: '' });
-  const name = $derived(site?.name ?? wish.name.trim());
+  const draft = $state({ name: '', invitation: '' });
+  const name = $derived(site?.name ?? draft.name.trim());
 
   function request() {
     if (names.includes(name)) refuse('name', say.known(name));
     // A mail program may have broken the text into lines.
     return {
       name,
-      invitation: given(wish.invitation.replace(/\s/g, '')) ?? refuse('invitation', say.invitationMissing),
+      invitation: given(draft.invitation.replace(/\s/g, '')) ?? refuse('invitation', say.invitationMissing),
     };
   }
 
@@ -57,7 +57,7 @@
       label={shared.name}
       hint={say.targetName}
       {sending}
-      bind:value={wish.name}
+      bind:value={draft.name}
     />{/if}
   <Lines
     name="invitation"
@@ -65,6 +65,6 @@
     label={say.invitation}
     hint={say.invitationHint}
     {sending}
-    bind:value={wish.invitation}
+    bind:value={draft.invitation}
   />
 </DialogForm>

@@ -29,19 +29,19 @@
   const sending = new Sending();
   const customers = sessions.me?.partitions ?? [];
   const members = $derived(hosts.cluster?.hosts ?? []);
-  const wish = $state({ name: '', host: '', partition: 'system', address: '' });
+  const draft = $state({ name: '', host: '', partition: 'system', address: '' });
   let terms = $state(termsOf(null));
-  const name = $derived(site?.name ?? wish.name.trim());
+  const name = $derived(site?.name ?? draft.name.trim());
   let made = $state.raw<SiteInvitation | null>(null);
 
   function request() {
     if (names.includes(name)) refuse('name', say.known(name));
     const settings = site === undefined && {
       ...changedTerms(terms, termsOf(null)),
-      host: given(wish.host),
-      partition: wish.partition,
+      host: given(draft.host),
+      partition: draft.partition,
     };
-    return { name, address: given(wish.address), ...settings };
+    return { name, address: given(draft.address), ...settings };
   }
 
   async function send(): Promise<void> {
@@ -72,17 +72,17 @@
         label={shared.name}
         hint={say.sourceName}
         {sending}
-        bind:value={wish.name}
+        bind:value={draft.name}
       />
       <TermsFields {sending} bind:terms />
       {#if members.length > 1}
-        <Select label={say.receiver} bind:value={wish.host}>
+        <Select label={say.receiver} bind:value={draft.host}>
           <option value="">{say.usualHost}</option>
           {#each members as host (host.id)}<option>{host.name}</option>{/each}
         </Select>
       {/if}
       {#if customers.length > 1}
-        <Select label={shared.customer} bind:value={wish.partition}>
+        <Select label={shared.customer} bind:value={draft.partition}>
           {#each customers as customer (customer)}<option>{customer}</option>{/each}
         </Select>
       {/if}
@@ -95,7 +95,7 @@
       label={say.reachedAt}
       hint={say.reachedAtHint}
       {sending}
-      bind:value={wish.address}
+      bind:value={draft.address}
     />
   </DialogForm>
 {/if}

@@ -28,21 +28,21 @@
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => all.follow());
 
-  const wish = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
+  const draft = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
   const offered = $derived(
     (all.value ?? []).filter(({ partition: customer }) => customer === site.partition || customer === 'system'),
   );
   $effect(() => {
-    if (wish.to === '')
-      wish.to =
+    if (draft.to === '')
+      draft.to =
         (offered.find(({ name }) => name.toLowerCase() === mapping?.network) ?? offered[0])?.name ?? '';
   });
 
   async function send(): Promise<void> {
     const path = () =>
-      `/sites/${site.name}/networks/${encodeURIComponent(given(wish.network) ?? refuse('network', say.networkMissing))}`;
-    if ((await sending.run(() => api.write('PUT', path(), { to: wish.to }))) === null) return;
-    done(site.name, say.mapped(visible(wish.network.trim()), wish.to));
+      `/sites/${site.name}/networks/${encodeURIComponent(given(draft.network) ?? refuse('network', say.networkMissing))}`;
+    if ((await sending.run(() => api.write('PUT', path(), { to: draft.to }))) === null) return;
+    done(site.name, say.mapped(visible(draft.network.trim()), draft.to));
     onclose();
   }
 </script>
@@ -63,11 +63,11 @@
     disabled={mapping !== undefined}
     label={say.theirNetwork}
     {sending}
-    bind:value={wish.network}
+    bind:value={draft.network}
   />
   <Loading of={all} />
   {#if offered.length > 0}
-    <Select label={say.ownNetwork} hint={say.networksMore} bind:value={wish.to}>
+    <Select label={say.ownNetwork} hint={say.networksMore} bind:value={draft.to}>
       {#each offered as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
     </Select>
   {:else if all.value !== null}

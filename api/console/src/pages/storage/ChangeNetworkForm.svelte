@@ -30,21 +30,21 @@
     span,
     fence,
     on_move: hook,
-    ...had
+    ...original
   } = untrack(() => network);
-  const wish = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '', byGateway: fence === 'gateway' });
-  const wishedFence = $derived(wish.byGateway ? 'gateway' : 'majority');
-  let policy = $state(policyOf(had));
-  const strangers = strangersTo(customer, [...(sessions.me?.partitions ?? []), ...had.open_to]);
+  const draft = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '', byGateway: fence === 'gateway' });
+  const draftFence = $derived(draft.byGateway ? 'gateway' : 'majority');
+  let policy = $state(policyOf(original));
+  const strangers = strangersTo(customer, [...(sessions.me?.partitions ?? []), ...original.open_to]);
 
   async function send(): Promise<void> {
     const body = {
-      dns: addressesIn(wish.dns),
-      nat: wish.nat,
-      ...(wish.span !== span && { span: wish.span }),
-      ...(wish.hook.trim() !== (hook ?? '') && { on_move: wish.hook.trim() }),
-      ...(wishedFence !== fence && { fence: wishedFence }),
-      ...changedPolicy(policyOf(had), policy),
+      dns: addressesIn(draft.dns),
+      nat: draft.nat,
+      ...(draft.span !== span && { span: draft.span }),
+      ...(draft.hook.trim() !== (hook ?? '') && { on_move: draft.hook.trim() }),
+      ...(draftFence !== fence && { fence: draftFence }),
+      ...changedPolicy(policyOf(original), policy),
     };
     if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null)
       return;
@@ -62,20 +62,20 @@
   {onclose}
 >
   {#if !routed && isProvider()}
-    <Check label={own === false ? say.switchOn : say.tunnelsOn} bind:checked={wish.span} />
-    {#if span && !wish.span}
+    <Check label={own === false ? say.switchOn : say.tunnelsOn} bind:checked={draft.span} />
+    {#if span && !draft.span}
       <Remark>{say.spanOffMore} {own === false ? '' : say.tunnelsOffMore}</Remark>
-    {:else if wish.span && own !== false}
+    {:else if draft.span && own !== false}
       <Remark tone="plain">{say.tunnelsMore}</Remark>
     {/if}
   {/if}
-  {#if had.single_gateway && isProvider()}
-    <Check label={say.fenceOn} bind:checked={wish.byGateway} />
-    <Remark tone="plain">{say.fenceMore[wishedFence]}</Remark>
+  {#if original.single_gateway && isProvider()}
+    <Check label={say.fenceOn} bind:checked={draft.byGateway} />
+    <Remark tone="plain">{say.fenceMore[draftFence]}</Remark>
   {/if}
   {#if (routed || own !== true || hook !== null) && isProvider()}
-    <HookField isRouted={routed} {sending} bind:value={wish.hook} />
+    <HookField isRouted={routed} {sending} bind:value={draft.hook} />
   {/if}
-  <Services canHaveNat={own !== false && !routed} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
+  <Services canHaveNat={own !== false && !routed} {sending} bind:dns={draft.dns} bind:nat={draft.nat} />
   <PolicyFields {strangers} isShared={customer === 'system'} {sending} bind:policy />
 </DialogForm>

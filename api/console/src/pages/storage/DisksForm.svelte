@@ -18,13 +18,13 @@
 
   const say = words.storage;
   const sending = new Sending();
-  const wish = $state({ work: 'scrub' as 'scrub' | 'replace', old: 'missing', fresh: '' });
+  const draft = $state({ work: 'scrub' as 'scrub' | 'replace', old: 'missing', fresh: '' });
 
   async function send(): Promise<void> {
-    const isScrub = wish.work === 'scrub';
-    const disks = isScrub ? {} : { old_disk: wish.old.trim(), new_disk: wish.fresh.trim() };
+    const isScrub = draft.work === 'scrub';
+    const disks = isScrub ? {} : { old_disk: draft.old.trim(), new_disk: draft.fresh.trim() };
     const started = await sending.run(() =>
-      api.write<Started>('POST', `/storage/pools/${pool.name}/${wish.work}`, { host: host.id, ...disks }),
+      api.write<Started>('POST', `/storage/pools/${pool.name}/${draft.work}`, { host: host.id, ...disks }),
     );
     if (started === null) return;
     began(pool.name, isScrub ? 'scrub_pool' : 'replace_disk', started);
@@ -34,24 +34,24 @@
 
 <DialogForm
   title={say.poolOn(words.compute.named(say.disks, pool.name), host.name)}
-  submit={say[wish.work]}
+  submit={say[draft.work]}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.diskWork} hint={say.disksMore} bind:value={wish.work}>
+  <Select label={say.diskWork} hint={say.disksMore} bind:value={draft.work}>
     <option value="scrub">{say.scrubChoice}</option>
     {#if hasDisks}<option value="replace">{say.replaceChoice}</option>{/if}
   </Select>
-  {#if wish.work === 'replace'}
+  {#if draft.work === 'replace'}
     <Field
       name="old_disk"
       autocapitalize="off"
       label={say.oldDisk}
       hint={say.oldDiskHint}
       {sending}
-      bind:value={wish.old}
+      bind:value={draft.old}
     />
     <Field
       name="new_disk"
@@ -59,7 +59,7 @@
       label={say.newDisk}
       hint={say.newDiskHint}
       {sending}
-      bind:value={wish.fresh}
+      bind:value={draft.fresh}
     />
   {/if}
 </DialogForm>

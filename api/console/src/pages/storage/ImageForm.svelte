@@ -25,7 +25,7 @@
   const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
-  const wish = $state(
+  const draft = $state(
     untrack(() => ({
       name: '',
       source: '',
@@ -37,7 +37,7 @@
     })),
   );
   const customers = untrack(() =>
-    [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'),
+    [...new Set([...(sessions.me?.partitions ?? []), ...draft.to])].filter((name) => name !== 'system'),
   );
   const servers = new Polled<Page<Pick<Server, 'name'>>>(() =>
     image === null && may('vps.enter') ? '/vps-names' : null,
@@ -45,24 +45,24 @@
   $effect(() => servers.follow());
   // An ISO goes into a pool of virtual machines, and any other image into one of containers.
   const poolsOf = ({ pools }: HostStorage) =>
-    pools.filter(({ kind }) => (kind === 'qcow2') === /\.iso$/i.test(wish.source.trim()));
-  const pools = $derived(hosts.filter(({ host }) => host.name === wish.host).flatMap(poolsOf));
+    pools.filter(({ kind }) => (kind === 'qcow2') === /\.iso$/i.test(draft.source.trim()));
+  const pools = $derived(hosts.filter(({ host }) => host.name === draft.host).flatMap(poolsOf));
 
   async function write(): Promise<void> {
-    const offer = wish.toAll ? { offered_to_all: true } : { offered_to_all: false, offered_to: wish.to };
+    const offer = draft.toAll ? { offered_to_all: true } : { offered_to_all: false, offered_to: draft.to };
     if (image !== null) {
       const { name } = image;
       await api.write('PATCH', `/images/${name}`, offer);
       return done(name, shared.saved(name));
     }
     const body = {
-      name: wish.name.trim(),
-      ...(wish.server !== ''
-        ? { from_server: wish.server }
+      name: draft.name.trim(),
+      ...(draft.server !== ''
+        ? { from_server: draft.server }
         : {
-            source: wish.source.trim(),
-            host: given(wish.host),
-            pool: pools.find(({ name }) => name === wish.pool)?.name,
+            source: draft.source.trim(),
+            host: given(draft.host),
+            pool: pools.find(({ name }) => name === draft.pool)?.name,
           }),
       ...offer,
     };
@@ -89,26 +89,26 @@
       label={shared.name}
       hint={shared.nameHint}
       {sending}
-      bind:value={wish.name}
+      bind:value={draft.name}
     />
     {#if servers.value?.items.length}
-      <Select label={say.madeFrom} hint={wish.server && say.fromServerHint} bind:value={wish.server}>
+      <Select label={say.madeFrom} hint={draft.server && say.fromServerHint} bind:value={draft.server}>
         <option value="">{say.fromFile}</option>
         {#each servers.value.items as { name } (name)}<option>{name}</option>{/each}
       </Select>
     {/if}
   {/if}
-  {#if image === null && wish.server === ''}
+  {#if image === null && draft.server === ''}
     <Field
       name="source"
       autocapitalize="off"
       label={say.source}
       hint={say.sourceHint}
       {sending}
-      bind:value={wish.source}
+      bind:value={draft.source}
     />
     {#if hosts.length > 1}
-      <Select label={shared.host} hint={say.sourceHost} bind:value={wish.host}>
+      <Select label={shared.host} hint={say.sourceHost} bind:value={draft.host}>
         <option value="">{say.thisHost}</option>
         {#each hosts.filter((row) => poolsOf(row).length > 0) as { host } (host.id)}
           <option>{host.name}</option>
@@ -116,17 +116,17 @@
       </Select>
     {/if}
     {#if pools.length > 1}
-      <Select label={shared.pool} bind:value={wish.pool}>
+      <Select label={shared.pool} bind:value={draft.pool}>
         <option value="">{say.automatic}</option>
         {#each pools as { name } (name)}<option>{name}</option>{/each}
       </Select>
     {/if}
   {/if}
-  <Check label={say.offerToAll} bind:checked={wish.toAll} />
-  {#if !wish.toAll && customers.length > 0}<Checks
+  <Check label={say.offerToAll} bind:checked={draft.toAll} />
+  {#if !draft.toAll && customers.length > 0}<Checks
       legend={say.offeredTo}
       hint={say.offerHint}
       names={customers}
-      bind:chosen={wish.to}
+      bind:chosen={draft.to}
     />{/if}
 </DialogForm>

@@ -27,7 +27,7 @@
   const shared = words.compute;
   const sending = new Sending();
   const customers = sessions.me?.partitions ?? [];
-  const wish = $state(
+  const draft = $state(
     untrack(() => ({
       name: proposal?.name ?? '',
       range: proposal?.range ?? '',
@@ -44,31 +44,31 @@
   );
   let policy = $state(policyOf(null));
   /** The hosts then make the bridge. Only such a bridge can have NAT, and only another one VLANs. */
-  const hasNoBridge = $derived(wish.routed || given(wish.bridge) === undefined);
+  const hasNoBridge = $derived(draft.routed || given(draft.bridge) === undefined);
   /** Tunnels join the hosts, and no address has to move at a provider. */
-  const isTunnelled = $derived(hasNoBridge && !wish.routed);
-  const strangers = $derived(strangersTo(wish.partition, customers));
+  const isTunnelled = $derived(hasNoBridge && !draft.routed);
+  const strangers = $derived(strangersTo(draft.partition, customers));
 
   function request() {
     return {
-      ...wish,
-      name: wish.name.trim(),
-      on_move: isTunnelled ? undefined : given(wish.on_move),
-      bridge: hasNoBridge ? undefined : given(wish.bridge),
-      vlan: hasNoBridge || given(wish.vlan) === undefined ? undefined : whole('vlan', wish.vlan, 1, 4094),
-      gateway: wish.routed ? undefined : given(wish.gateway),
-      dns: addressesIn(wish.dns),
-      nat: isTunnelled && wish.nat,
+      ...draft,
+      name: draft.name.trim(),
+      on_move: isTunnelled ? undefined : given(draft.on_move),
+      bridge: hasNoBridge ? undefined : given(draft.bridge),
+      vlan: hasNoBridge || given(draft.vlan) === undefined ? undefined : whole('vlan', draft.vlan, 1, 4094),
+      gateway: draft.routed ? undefined : given(draft.gateway),
+      dns: addressesIn(draft.dns),
+      nat: isTunnelled && draft.nat,
       ...changedPolicy(policyOf(null), {
         ...policy,
-        offered_to: wish.partition === 'system' ? policy.offered_to : [],
+        offered_to: draft.partition === 'system' ? policy.offered_to : [],
         open_to: policy.open_to.filter((name) => strangers.includes(name)),
       }),
     };
   }
 
   async function send(): Promise<void> {
-    const name = wish.name.trim();
+    const name = draft.name.trim();
     if ((await sending.run(() => api.write('POST', '/networks', request()))) === null) return;
     done(name, shared.added(name));
     onclose();
@@ -83,24 +83,24 @@
   onsubmit={send}
   {onclose}
 >
-  <Field name="name" placeholder="LAN" label={shared.name} {sending} bind:value={wish.name} />
+  <Field name="name" placeholder="LAN" label={shared.name} {sending} bind:value={draft.name} />
   <Field
     name="range"
     placeholder="10.1.0.0/24"
     label={say.range}
     hint={say.rangeHint}
     {sending}
-    bind:value={wish.range}
+    bind:value={draft.range}
   />
-  {#if isProvider()}<Check label={say.routedOn} bind:checked={wish.routed} />{/if}
-  {#if !wish.routed}
+  {#if isProvider()}<Check label={say.routedOn} bind:checked={draft.routed} />{/if}
+  {#if !draft.routed}
     <Field
       name="bridge"
       autocapitalize="off"
       label={say.bridge}
       hint={say.bridgeHint}
       {sending}
-      bind:value={wish.bridge}
+      bind:value={draft.bridge}
     />
     {#if isTunnelled}<Remark tone="plain">{say.tunnelsMore}</Remark>{/if}
     {#if !hasNoBridge}<Field
@@ -109,28 +109,28 @@
         label="VLAN"
         hint={say.vlanHint}
         {sending}
-        bind:value={wish.vlan}
+        bind:value={draft.vlan}
       />{/if}
     <Field
       name="gateway"
       label={say.gateway}
       hint={hasNoBridge ? say.gatewayHint : `${say.outerGatewayHint} ${say.gatewayHint}`}
       {sending}
-      bind:value={wish.gateway}
+      bind:value={draft.gateway}
     />
   {/if}
   {#if !isTunnelled && isProvider()}<HookField
-      isRouted={wish.routed}
+      isRouted={draft.routed}
       {sending}
-      bind:value={wish.on_move}
+      bind:value={draft.on_move}
     />{/if}
-  <Services canHaveNat={isTunnelled} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
+  <Services canHaveNat={isTunnelled} {sending} bind:dns={draft.dns} bind:nat={draft.nat} />
   {#if customers.length > 1}
-    <Select label={shared.customer} bind:value={wish.partition}>
+    <Select label={shared.customer} bind:value={draft.partition}>
       {#each customers as name (name)}<option>{name}</option>{/each}
     </Select>
   {/if}
-  <PolicyFields {strangers} isShared={wish.partition === 'system'} {sending} bind:policy />
-  <Check label={say.decoysOn} bind:checked={wish.decoys} />
-  {#if wish.decoys}<Remark>{say.decoysMore}</Remark>{/if}
+  <PolicyFields {strangers} isShared={draft.partition === 'system'} {sending} bind:policy />
+  <Check label={say.decoysOn} bind:checked={draft.decoys} />
+  {#if draft.decoys}<Remark>{say.decoysMore}</Remark>{/if}
 </DialogForm>

@@ -23,19 +23,19 @@
   $effect(() => () => task.leave());
 
   const kinds = untrack(() => [...usableKinds(row), 'rbd']);
-  const wish = $state({
+  const draft = $state({
     name: '',
     kind: kinds.includes('btrfs') ? 'btrfs' : (kinds[0] ?? ''),
     size: '8G',
     path: '',
   });
   const ceph = $state({ ceph_config: '', ceph_keyring: '' });
-  const places = $derived(placesFor(wish.kind));
+  const places = $derived(placesFor(draft.kind));
   let place = $derived<Place>(places[0] ?? 'loop');
-  const proposed = $derived(freeName(row, wish.kind));
+  const proposed = $derived(freeName(row, draft.kind));
 
   function fileBytes(): number {
-    const wanted = bytes('loop', wish.size);
+    const wanted = bytes('loop', draft.size);
     return FILE_BYTES[0] <= wanted && wanted <= FILE_BYTES[1] ? wanted : refuse('loop', say.refusals.notSize);
   }
 
@@ -44,7 +44,7 @@
       place === 'loop'
         ? { loop_bytes: fileBytes() }
         : place === 'existing'
-          ? { path: given(wish.path) ?? refuse('path', say.refusals.noPath) }
+          ? { path: given(draft.path) ?? refuse('path', say.refusals.noPath) }
           : {};
     await task.finish(
       name,
@@ -52,15 +52,15 @@
       await api.write<Started>('POST', '/storage/pools', {
         host: row.host.id,
         name,
-        kind: wish.kind,
+        kind: draft.kind,
         ...site,
-        ...(wish.kind === 'rbd' && ceph),
+        ...(draft.kind === 'rbd' && ceph),
       }),
     );
   }
 
   async function send(): Promise<void> {
-    const name = given(wish.name) ?? proposed;
+    const name = given(draft.name) ?? proposed;
     if ((await sending.run(() => make(name))) === null) {
       const refusal = refusalOf(sending.problem);
       if (refusal !== null) sending.refuse(refusal.field, refusal.text);
@@ -79,7 +79,7 @@
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.kind} bind:value={wish.kind}>
+  <Select label={say.kind} bind:value={draft.kind}>
     {#each kinds as kind (kind)}<option value={kind}>{say.kindFor(kind)}</option>{/each}
   </Select>
   <Field
@@ -88,16 +88,16 @@
     placeholder={proposed}
     label={shared.name}
     {sending}
-    bind:value={wish.name}
+    bind:value={draft.name}
   />
-  {#if wish.kind === 'rbd'}
+  {#if draft.kind === 'rbd'}
     <Field
       name="path"
       autocapitalize="off"
       label={say.ceph.pool}
       hint={say.ceph.poolHint}
       {sending}
-      bind:value={wish.path}
+      bind:value={draft.path}
     />
     <Lines
       name="ceph_config"
@@ -117,7 +117,7 @@
   {:else}
     <Select
       label={say.location}
-      hint={place === 'usual' && wish.kind === 'btrfs' ? say.usualOnBtrfs : ''}
+      hint={place === 'usual' && draft.kind === 'btrfs' ? say.usualOnBtrfs : ''}
       bind:value={place}
     >
       {#each places as name (name)}<option value={name}>{say.sites[name]}</option>{/each}
@@ -125,17 +125,17 @@
     {#if place === 'loop'}<Field
         name="loop"
         label={say.size}
-        hint={wish.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`}
+        hint={draft.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`}
         {sending}
-        bind:value={wish.size}
+        bind:value={draft.size}
       />{/if}
     {#if place === 'existing'}<Field
         name="path"
         autocapitalize="off"
-        label={wish.kind === 'zfs' ? say.zfsDataset : say.path}
-        hint={say.pathHints[wish.kind] ?? ''}
+        label={draft.kind === 'zfs' ? say.zfsDataset : say.path}
+        hint={say.pathHints[draft.kind] ?? ''}
         {sending}
-        bind:value={wish.path}
+        bind:value={draft.path}
       />{/if}
   {/if}
 </DialogForm>

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { changedPolicy, policyOf, strangersTo } from './policy';
 
-const had = {
+const original = {
   give: '10.1.0.20-10.1.0.99',
   open_to: ['acme', 'bank'],
   offered_to: ['all'],
@@ -10,8 +10,8 @@ const had = {
 };
 
 test('only what the user has changed is sent', () => {
-  expect(changedPolicy(had, { ...had, open_to: ['bank', 'acme'] })).toEqual({});
-  expect(changedPolicy(had, policyOf(null))).toEqual({
+  expect(changedPolicy(original, { ...original, open_to: ['bank', 'acme'] })).toEqual({});
+  expect(changedPolicy(original, policyOf(null))).toEqual({
     give: '',
     open_to: [],
     offered_to: [],

@@ -26,19 +26,19 @@ export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
 
 /** Only what differs, so that another user's change of the rest stays. */
 export function changedPolicy(
-  had: Policy,
-  wish: Policy,
+  original: Policy,
+  draft: Policy,
 ): Partial<Omit<Policy, 'reaches'> & { reaches: string[] }> {
-  const reaches = wish.reaches.split(/[\s,]+/).filter(Boolean);
-  const give = wish.give.trim();
+  const reaches = draft.reaches.split(/[\s,]+/).filter(Boolean);
+  const give = draft.give.trim();
   return {
-    ...(give !== had.give && { give }),
-    ...(wish.open_to.toSorted().join() !== had.open_to.toSorted().join() && { open_to: wish.open_to }),
-    ...(wish.offered_to.toSorted().join() !== had.offered_to.toSorted().join() && {
-      offered_to: wish.offered_to,
+    ...(give !== original.give && { give }),
+    ...(draft.open_to.toSorted().join() !== original.open_to.toSorted().join() && { open_to: draft.open_to }),
+    ...(draft.offered_to.toSorted().join() !== original.offered_to.toSorted().join() && {
+      offered_to: draft.offered_to,
     }),
-    ...(wish.reaches_console !== had.reaches_console && { reaches_console: wish.reaches_console }),
-    ...(reaches.join(', ') !== had.reaches && { reaches }),
+    ...(draft.reaches_console !== original.reaches_console && { reaches_console: draft.reaches_console }),
+    ...(reaches.join(', ') !== original.reaches && { reaches }),
   };
 }
 

@@ -24,7 +24,7 @@
   const DAY_SECONDS = 86_400;
   const EXAMPLE = `curl${location.protocol === 'https:' ? ' --cacert ca.pem' : ''} -H "Authorization: Bearer $PALISADE_TOKEN" ${location.origin}/api/v1/me`;
   const sending = new Sending();
-  const wish = $state({ name: '', read_only: false, partitions: [] as string[] });
+  const draft = $state({ name: '', read_only: false, partitions: [] as string[] });
   let networks = $state('');
   let days = $state(0);
   let created = $state.raw<Created | null>(null);
@@ -39,8 +39,8 @@
     if (lost !== null) await api.write('DELETE', tokenPath(user.email, lost));
     lost = null;
     const body = {
-      ...wish,
-      name: wish.name.trim(),
+      ...draft,
+      name: draft.name.trim(),
       networks: networks.match(/[^\s,;]+/g) ?? [],
       ...(days > 0 ? { seconds: days * DAY_SECONDS } : {}),
     };
@@ -48,7 +48,7 @@
   }
 
   async function submit(): Promise<void> {
-    if (wish.name.trim() === '') return sending.refuse('name', say.nameEmpty);
+    if (draft.name.trim() === '') return sending.refuse('name', say.nameEmpty);
     created = await sending.run(create);
     onchange();
     const { problem } = sending;
@@ -74,8 +74,8 @@
     onsubmit={submit}
     {onclose}
   >
-    <Field name="name" label={words.access.name} hint={say.nameHint} {sending} bind:value={wish.name} />
-    <Check label={say.readOnly} bind:checked={wish.read_only} />
+    <Field name="name" label={words.access.name} hint={say.nameHint} {sending} bind:value={draft.name} />
+    <Check label={say.readOnly} bind:checked={draft.read_only} />
     <Select label={say.expires} bind:value={days}>
       <option value={0}>{words.access.never}</option>
       {#each DAYS as value (value)}<option {value}>{say.after(value)}</option>{/each}
@@ -84,7 +84,7 @@
         legend={say.customers}
         hint={say.customersHint}
         names={customers}
-        bind:chosen={wish.partitions}
+        bind:chosen={draft.partitions}
       />{/if}
     <Field name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={networks} />
   </DialogForm>

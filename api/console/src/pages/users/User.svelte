@@ -22,7 +22,7 @@
   import MailChoice from '../profile/MailChoice.svelte';
   import UserTokens from '../tokens/UserTokens.svelte';
   import { LoginMail } from './login-mail.svelte';
-  import { customersOf, stateOf, wishOf } from './users';
+  import { customersOf, stateOf, draftOf } from './users';
 
   const say = words.users;
   const shared = words.access;
@@ -120,7 +120,7 @@
   {/if}
   {#if editing}<UserForm
       id={user.id}
-      start={wishOf(user)}
+      start={draftOf(user)}
       {mail}
       ondone={saved}
       onclose={() => (editing = false)}

@@ -19,11 +19,11 @@
   import Select from '../../components/Select.svelte';
   import type { DefaultsEffect } from '../compute/dto';
   import type { LoginMail } from './login-mail.svelte';
-  import { changedFields, isOfCustomer, mayGetAlerts, type Wish } from './users';
+  import { changedFields, isOfCustomer, mayGetAlerts, type Draft } from './users';
 
   interface Props {
     id: string | null;
-    start: Wish;
+    start: Draft;
     mail: LoginMail;
     /** `byMail`: the new user is to get log-in details by mail. */
     ondone: (done: UserWritten, byMail: boolean) => void;
@@ -38,7 +38,7 @@
   const sending = new Sending();
   const roles = new Resource<Page<UserRole>>(() => '/roles');
   const before = untrack(() => start);
-  const wish = $state({ ...before });
+  const draft = $state({ ...before });
   // The first administrator is the person at the keyboard, who needs no link.
   let byLink = $state(before.role !== 'administrator');
   let password = $state('');
@@ -51,12 +51,12 @@
 
   $effect(() => roles.follow());
 
-  const role = $derived(roles.value?.items.find(({ name }) => name === wish.role));
-  const isAdministrator = $derived(wish.role === 'administrator');
+  const role = $derived(roles.value?.items.find(({ name }) => name === draft.role));
+  const isAdministrator = $derived(draft.role === 'administrator');
   const mayHaveAll = $derived(role?.global && sessions.me?.all_partitions);
-  const mayMail = $derived(id === null && mail.isPossible && wish.status === 'active');
+  const mayMail = $derived(id === null && mail.isPossible && draft.status === 'active');
   const mayChoose = $derived(role?.privileges.includes('sip.read') ?? false);
-  const reach = $derived(isAdministrator ? [] : wish.partitions);
+  const reach = $derived(isAdministrator ? [] : draft.partitions);
   const mayChooseAlerts = $derived(role !== undefined && mayGetAlerts(role, reach));
   /** Administrators get alerts unasked once the cluster has defaults. */
   const cluster = new Polled<DefaultsEffect>(() =>
@@ -68,9 +68,9 @@
   );
 
   function mistake(): [string, string] | null {
-    if (wish.email.trim() === '') return ['email', say.emailEmpty];
+    if (draft.email.trim() === '') return ['email', say.emailEmpty];
     if (role === undefined) return ['role', say.roleEmpty];
-    if (wish.partitions.length === 0 && !mayHaveAll) return ['partitions', say.customerEmpty];
+    if (draft.partitions.length === 0 && !mayHaveAll) return ['partitions', say.customerEmpty];
     return id !== null || byLink ? null : passwordProblem(password, repeated);
   }
 
@@ -79,7 +79,7 @@
     tab = 'general';
     const wrong = mistake();
     if (wrong !== null) return sending.refuse(...wrong);
-    const after = { ...wish, email: wish.email.trim(), partitions: reach };
+    const after = { ...draft, email: draft.email.trim(), partitions: reach };
     const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
     if (Object.keys(body).length === 0) return onclose();
     const done = await sending.run(() =>
@@ -141,18 +141,18 @@
       autocapitalize="off"
       label={shared.email}
       {sending}
-      bind:value={wish.email}
+      bind:value={draft.email}
     />
     <div class="pairs">
-      <Field name="first_name" label={say.firstName} {sending} bind:value={wish.first_name} />
-      <Field name="last_name" label={say.lastName} {sending} bind:value={wish.last_name} />
-      <Field name="phone" type="tel" label={say.phone} {sending} bind:value={wish.phone} />
-      <Field name="fax" type="tel" label={say.fax} {sending} bind:value={wish.fax} />
-      <Select label={shared.role} bind:value={wish.role}>
+      <Field name="first_name" label={say.firstName} {sending} bind:value={draft.first_name} />
+      <Field name="last_name" label={say.lastName} {sending} bind:value={draft.last_name} />
+      <Field name="phone" type="tel" label={say.phone} {sending} bind:value={draft.phone} />
+      <Field name="fax" type="tel" label={say.fax} {sending} bind:value={draft.fax} />
+      <Select label={shared.role} bind:value={draft.role}>
         <option value="" disabled>{say.choose}</option>
         {#each offered as { name } (name)}<option value={name}>{name}</option>{/each}
       </Select>
-      <Select label={say.status} bind:value={wish.status}>
+      <Select label={say.status} bind:value={draft.status}>
         <option value="active">{say.states.active}</option>
         <option value="suspended">{say.states.suspended}</option>
       </Select>
@@ -164,7 +164,7 @@
         legend={words.titles.customers}
         hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}"
         names={sessions.me?.partitions ?? []}
-        bind:chosen={wish.partitions}
+        bind:chosen={draft.partitions}
       />
     {/if}
     {#if id === null}

@@ -18,7 +18,7 @@
   import PasswordLink from './PasswordLink.svelte';
   import UserForm from './UserForm.svelte';
   import { LoginMail } from './login-mail.svelte';
-  import { customersOf, stateOf, wishOf } from './users';
+  import { customersOf, stateOf, draftOf } from './users';
 
   const say = words.users;
   const shared = words.access;
@@ -113,7 +113,7 @@
 {#if adding !== null}
   <UserForm
     id={null}
-    start={wishOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })}
+    start={draftOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })}
     {mail}
     ondone={added}
     onclose={() => route.filter({ add: null })}

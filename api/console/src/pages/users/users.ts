@@ -3,7 +3,7 @@
 import { words } from '../../words';
 import type { User, UserRole } from '../../lib/dto';
 
-export type Wish = Pick<
+export type Draft = Pick<
   User,
   'email' | 'status' | 'role' | 'partitions' | 'first_name' | 'last_name' | 'phone' | 'fax'
 >;
@@ -28,7 +28,7 @@ export function mayGetAlerts(
 }
 
 /** The fields of the form. */
-export function wishOf(user: Partial<Wish>): Wish {
+export function draftOf(user: Partial<Draft>): Draft {
   const {
     email = '',
     status = 'active',
@@ -43,8 +43,8 @@ export function wishOf(user: Partial<Wish>): Wish {
 }
 
 /** Only these are sent: a new phone number must not undo a suspension that came meanwhile. */
-export function changedFields(before: Wish, after: Wish): Partial<Wish> {
+export function changedFields(before: Draft, after: Draft): Partial<Draft> {
   return Object.fromEntries(
-    Object.entries(after).filter(([field, value]) => String(value) !== String(before[field as keyof Wish])),
+    Object.entries(after).filter(([field, value]) => String(value) !== String(before[field as keyof Draft])),
   );
 }

@@ -14,18 +14,18 @@ const MAX_MBPS = 1_000_000;
 const LONGEST_AUTOMATIC = 5;
 const MAX_AGE_SECONDS = [60, 31 * 86_400] as const;
 
-export type Wish = ReturnType<typeof wishOf>;
+export type Draft = ReturnType<typeof draftOf>;
 
 /** No host's name has a space. */
 const SITE = 'site ';
 export const siteTarget = (name: string): string => SITE + name;
-export const isToSite = ({ target }: Wish): boolean => target.startsWith(SITE);
+export const isToSite = ({ target }: Draft): boolean => target.startsWith(SITE);
 
 /** The target with which the cluster chooses a host for each server. */
 export const ANY_HOST = 'auto';
 
 /** `site`: the target of a new job. */
-export function wishOf(job: Job | null, kind: Job['kind'], site: string | null = null) {
+export function draftOf(job: Job | null, kind: Job['kind'], site: string | null = null) {
   const toSite = job?.to_site ?? site;
   return {
     name: job?.name ?? '',
@@ -46,31 +46,31 @@ export function wishOf(job: Job | null, kind: Job['kind'], site: string | null =
 }
 
 export function destination(
-  wish: Wish,
+  draft: Draft,
   kind: Job['kind'],
 ): { dataset: string } | { to: string } | { to_site: string } {
-  if (wish.target === '') refuse('to', words.jobs.targetMissing[kind]);
-  if (kind === 'backup') return { dataset: wish.target };
-  return isToSite(wish) ? { to_site: wish.target.slice(SITE.length) } : { to: wish.target };
+  if (draft.target === '') refuse('to', words.jobs.targetMissing[kind]);
+  if (kind === 'backup') return { dataset: draft.target };
+  return isToSite(draft) ? { to_site: draft.target.slice(SITE.length) } : { to: draft.target };
 }
 
-export function selection({ selection, listed }: Wish): { vps: string[] } | { partition: string } {
+export function selection({ selection, listed }: Draft): { vps: string[] } | { partition: string } {
   if (selection === 'all') return { vps: [] };
   if (selection !== 'listed') return { partition: selection.slice('partition '.length) };
   // The API takes an empty list for all servers.
   return listed.length === 0 ? refuse('vps', words.jobs.serversMissing) : { vps: listed };
 }
 
-export function settings(wish: Wish, kind: Job['kind']) {
-  const at = wish.every < SHORTEST_WITH_START ? undefined : given(wish.at);
+export function settings(draft: Draft, kind: Job['kind']) {
+  const at = draft.every < SHORTEST_WITH_START ? undefined : given(draft.at);
   if (at !== undefined && !/^(?:[01]?\d|2[0-3]):[0-5]\d$/.test(at)) refuse('at', words.jobs.notTime(at));
   return {
-    enabled: wish.enabled,
-    every_minutes: wish.every,
+    enabled: draft.enabled,
+    every_minutes: draft.every,
     at,
-    time_zone: at === undefined ? undefined : given(wish.zone),
-    keep: kind === 'backup' ? undefined : whole('keep', wish.keep, 1, MAX_KEPT),
-    limit_mbps: wish.limit.trim() === '' ? 0 : whole('limit', wish.limit, 1, MAX_MBPS),
+    time_zone: at === undefined ? undefined : given(draft.zone),
+    keep: kind === 'backup' ? undefined : whole('keep', draft.keep, 1, MAX_KEPT),
+    limit_mbps: draft.limit.trim() === '' ? 0 : whole('limit', draft.limit, 1, MAX_MBPS),
   };
 }
 
@@ -78,28 +78,28 @@ export function settings(wish: Wish, kind: Job['kind']) {
  * The settings for a job that follows the defaults. Those may have changed since the form was opened, and the old cycle
  * would then end the following.
  */
-export function changedSettings(wish: Wish, before: Wish, kind: Job['kind']) {
-  const { every_minutes, at, time_zone, ...rest } = settings(wish, kind);
-  const isSame = wish.every === before.every && wish.at === before.at && wish.zone === before.zone;
+export function changedSettings(draft: Draft, before: Draft, kind: Job['kind']) {
+  const { every_minutes, at, time_zone, ...rest } = settings(draft, kind);
+  const isSame = draft.every === before.every && draft.at === before.at && draft.zone === before.zone;
   return isSame ? rest : { every_minutes, at, time_zone, ...rest };
 }
 
-export const failoverOf = ({ failover, every }: Wish) =>
+export const failoverOf = ({ failover, every }: Draft) =>
   failover ?? (every <= LONGEST_AUTOMATIC ? 'automatic' : 'manual');
 
 /** In seconds: what the hosts use if the job sets no age. */
-export const usualMaxAge = ({ every }: Wish): number => 2 * every * 60 + 3600;
+export const usualMaxAge = ({ every }: Draft): number => 2 * every * 60 + 3600;
 
 /** Only what differs from `before`, so that another user's change of the rest stays. */
-export function failover(wish: Wish, before: Wish, kind: Job['kind']) {
-  if (kind === 'backup' || isToSite(wish)) return {};
-  const mode = failoverOf(wish);
-  const had = readSpan(before.maxAge);
+export function failover(draft: Draft, before: Draft, kind: Job['kind']) {
+  if (kind === 'backup' || isToSite(draft)) return {};
+  const mode = failoverOf(draft);
+  const original = readSpan(before.maxAge);
   const typed = () =>
-    wish.maxAge.trim() === '' ? null : span('max_age_seconds', wish.maxAge, ...MAX_AGE_SECONDS);
-  const age = mode === 'automatic' ? typed() : had;
+    draft.maxAge.trim() === '' ? null : span('max_age_seconds', draft.maxAge, ...MAX_AGE_SECONDS);
+  const age = mode === 'automatic' ? typed() : original;
   return {
     ...(mode !== failoverOf(before) && { failover: mode }),
-    ...(age !== had && { max_age_seconds: age }),
+    ...(age !== original && { max_age_seconds: age }),
   };
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { Job } from '../compute/dto';
-import { changedSettings, destination, failover, wishOf, type Wish } from './wish';
+import { changedSettings, destination, failover, draftOf, type Draft } from './draft';
 
-function sent(job: Partial<Job> | null, change: Partial<Wish>, kind: Job['kind'] = 'replication') {
-  const before = wishOf(job as Job | null, kind);
+function sent(job: Partial<Job> | null, change: Partial<Draft>, kind: Job['kind'] = 'replication') {
+  const before = draftOf(job as Job | null, kind);
   return failover({ ...before, ...change }, before, kind);
 }
 
@@ -35,24 +35,24 @@ test('the maximal age is sent only if it has changed, and an empty one is the us
 });
 
 test('a job to a site names the site, and has no failover even with a short cycle', () => {
-  const wish = wishOf(null, 'replication', 'offsite');
+  const draft = draftOf(null, 'replication', 'offsite');
   expect([
-    destination(wish, 'replication'),
-    destination({ ...wish, target: 'offsite' }, 'replication'),
+    destination(draft, 'replication'),
+    destination({ ...draft, target: 'offsite' }, 'replication'),
   ]).toEqual([{ to_site: 'offsite' }, { to: 'offsite' }]);
   expect([
-    sent(null, { target: wish.target, every: 1 }),
+    sent(null, { target: draft.target, every: 1 }),
     sent({ to_site: 'offsite', failover: null, every_minutes: 60 }, { every: 1 }),
   ]).toEqual([{}, {}]);
 });
 
 test('a job whose target the cluster chooses keeps that, though all its copies are on one host', () => {
-  const wish = wishOf({ to_auto: true, to: { id: '2', name: 'host2' }, to_site: null } as Job, 'replication');
-  expect(destination(wish, 'replication')).toEqual({ to: 'auto' });
+  const draft = draftOf({ to_auto: true, to: { id: '2', name: 'host2' }, to_site: null } as Job, 'replication');
+  expect(destination(draft, 'replication')).toEqual({ to: 'auto' });
 });
 
 test('a job that follows the defaults sends its cycle only if the user has changed it', () => {
-  const before = wishOf({ every_minutes: 5, to_site: null } as Job, 'replication');
+  const before = draftOf({ every_minutes: 5, to_site: null } as Job, 'replication');
   const cycles = [{ keep: '3' }, { every: 15 }].map((change) =>
     changedSettings({ ...before, ...change }, before, 'replication'),
   );
